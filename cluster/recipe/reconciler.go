@@ -44,7 +44,8 @@ type ReconcilerConfig struct {
 	// that get entries, and defaults to [DefaultSupervisorPartitions].
 	Partitions PartitionsConfig
 	// Failed is called, possibly concurrently, when a call fails or panics, or with [cluster.ErrWrongKind] when an
-	// entry cannot be decoded. The key is empty if a Map is not an object. The default logs the first 10 failures of
+	// entry cannot be decoded. The key is empty if a Map is not an object. An error that matches [ErrLost] can also mean that
+	// a deleted entry may not get its call; see [Reconciler.Run]. The default logs the first 10 failures of
 	// each minute to [cluster.Node.Logger], and then one line with the number of the others. The line of a call that
 	// has returned [GiveUp] has the field given_up=true.
 	Failed func(key string, err error)
@@ -86,6 +87,11 @@ func entrySetOf(collection any) (s entrySet, err error) {
 // rootIn returns the item that contains the entries, or the zero Item if a Map is not an object.
 func (s entrySet) rootIn(t *tree.Tree) tree.Item {
 	root, _ := t.Get(s.root)
+	return s.asRoot(root)
+}
+
+// asRoot is like rootIn for the item at s.root.
+func (s entrySet) asRoot(root tree.Item) tree.Item {
 	if s.isMap && root.Kind() != tree.Object {
 		return tree.Item{}
 	}
@@ -144,12 +150,17 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 //   - when the instance takes it over, and about once in each [ReconcilerConfig.Resync];
 //   - when its value changes, except through [Reconciliation.Update] or [Reconciliation.Transact]. A change during a call
 //     does not cancel that call, and causes one more;
-//   - when it is deleted, if an instance owns it from then until its turn. A deletion gets no call if its partition
-//     moves first, so keep an entry until its cleanup is done;
+//   - when it is deleted, unless its key has a new entry by its turn;
 //   - as the last call has requested with [Reconciliation.DependOn] or [Reconciliation.After];
 //   - after an error or a panic, or if it cannot be decoded, with a delay that doubles from 100 ms to 1 minute.
 //     Each delay is shortened at random by up to half. A change of the entry or of a dependency shortens it to at most
 //     a second, so an entry that keeps failing gets about one call a second at most, whatever changes it.
+//
+// An instance that takes over a partition reads from the history which entries were deleted while the partition had no owner,
+// or shortly before: within a minute plus [ReconcilerConfig.Grace] and [PartitionsConfig.TTL]. Each gets a call, even if it has
+// had one. If an instance gives up a partition while a deletion has needed a call for a minute, it reports the key to
+// [ReconcilerConfig.Failed] with [ErrLost]. After a lost lease it reports each deletion that needs a call. A crashed instance reports
+// nothing, and the history is limited (see [cluster.Config].HistoryAge), so keep an entry until its cleanup is done if that must happen.
 //
 // The result [Postpone] is no failure, and requests a call as [Reconciliation.After] does. A change or a resync causes an
 // earlier call, but waits for up to a second, as after an error. [GiveUp] is a failure without a retry: the entry counts as
@@ -204,6 +215,7 @@ func (r *Reconciler[T]) Run(ctx context.Context, name string, reconcile func(ctx
 	defer stop()
 	background.Go(func() { run.loop(running) })
 	background.Go(func() { run.report(running, log) })
+	background.Go(func() { run.replayDeletions(running, r.partitions) })
 	partitions := *r.partitions
 	partitions.backlog = run.backlog
 	return partitions.Run(ctx, name, run.own)

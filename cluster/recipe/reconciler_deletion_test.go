@@ -1,0 +1,173 @@
+package recipe_test
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/tree"
+)
+
+// cleaners starts reconcilers with the default partitions, and records what happens to deleted entries.
+type cleaners struct {
+	t *testing.T
+	c *testCluster
+	// count is the Count of the next instance.
+	count int
+
+	mu sync.Mutex
+	// cleaned counts the successful calls for deleted entries, and dropped the reports of ErrLost.
+	cleaned, dropped map[string]int
+}
+
+const cleanerApps = 30
+
+func newCleaners(t *testing.T, c *testCluster) *cleaners {
+	putApps(t, c.Node("a"), cleanerApps)
+	return &cleaners{t: t, c: c, count: 6, cleaned: make(map[string]int), dropped: make(map[string]int)}
+}
+
+// start runs an instance on a node. Its calls for deleted entries return result.
+func (s *cleaners) start(id string, result error) (stop func() error) {
+	note := func(counts map[string]int, key string) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		counts[key]++
+	}
+	cfg := recipe.ReconcilerConfig{Partitions: recipe.PartitionsConfig{Count: s.count}, Failed: func(key string, err error) {
+		if errors.Is(err, recipe.ErrLost) {
+			note(s.dropped, key)
+		}
+	}}
+	node := s.c.Node(id)
+	reconciler := must(recipe.NewReconciler(node, controllerPath, appsOn(s.t, node), cfg))(s.t)
+	return background(s.t, func(ctx context.Context) error {
+		return reconciler.Run(ctx, id, func(_ context.Context, a *recipe.Reconciliation[app]) error {
+			if a.Exists {
+				return nil
+			}
+			if result == nil {
+				note(s.cleaned, a.Key)
+			}
+			return result
+		})
+	})
+}
+
+func (s *cleaners) deleteAll() { must(s.c.Node("a").Delete(s.t.Context(), tree.Path{"tenants"}))(s.t) }
+
+// expect waits for any takeover, and checks how many entries have been cleaned and reported since its last call.
+func (s *cleaners) expect(cleaned, dropped int) {
+	s.t.Helper()
+	s.c.Advance(40 * time.Second)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.cleaned) != cleaned || len(s.dropped) != dropped {
+		s.t.Errorf("%d deletions had their call and %d were reported, want %d and %d", len(s.cleaned), len(s.dropped), cleaned, dropped)
+	}
+	clear(s.cleaned)
+	clear(s.dropped)
+}
+
+var errCleanup = errors.New("the cleanup has failed")
+
+func TestDeletionWithoutAnOwnerGetsItsCall(t *testing.T) {
+	for name, count := range map[string]int{"the same count": 6, "a higher count": 64, "a lower count": 2} {
+		t.Run(name, func(t *testing.T) {
+			onBoth(t, 1, func(t *testing.T, c *testCluster) {
+				s := newCleaners(t, c)
+				stop := s.start("a", nil)
+				c.Advance(2 * time.Minute)
+				_ = stop()
+				s.deleteAll()
+				c.Advance(5 * time.Minute)
+				s.count = count
+				defer s.start("a", nil)()
+				s.expect(cleanerApps, 0)
+			})
+		})
+	}
+}
+
+func TestDeletionAfterItsOwnerCrashedGetsItsCall(t *testing.T) {
+	onBoth(t, 3, func(t *testing.T, c *testCluster) {
+		s := newCleaners(t, c)
+		defer s.start("a", nil)()
+		defer s.start("b", nil)()
+		c.Advance(2 * time.Minute)
+		c.Kill("b")
+		c.Advance(5 * time.Second)
+		s.deleteAll()
+		s.expect(cleanerApps, 0)
+	})
+}
+
+func TestDeletionFollowsItsPartition(t *testing.T) {
+	onBothFast(t, 3, func(t *testing.T, c *testCluster) {
+		s := newCleaners(t, c)
+		stop := s.start("a", errCleanup)
+		c.Advance(2 * time.Minute)
+		s.deleteAll()
+		// The second instance does not stay for long enough to count, although the deletions are 100 s old by then.
+		c.Advance(50 * time.Second)
+		_ = stop()
+		stop = s.start("b", errCleanup)
+		c.Advance(50 * time.Second)
+		_ = stop()
+		c.Restart("c")
+		defer s.start("c", nil)()
+		s.expect(cleanerApps, 0)
+	})
+}
+
+func TestDeletionGetsItsCallAfterALeaseIsResumed(t *testing.T) {
+	onMembers(t, 3, func(t *testing.T, c *testCluster) {
+		s := newCleaners(t, c)
+		id := c.Followers()[0]
+		defer s.start(id, nil)()
+		c.Advance(2 * time.Minute)
+		must(c.Node("a").Delete(t.Context(), tree.Path{"tenants", "t0"}))(t)
+		s.expect(10, 0)
+		c.Advance(2 * time.Minute)
+		// The instance misses a deletion, and then the cluster loses its quorum before it can expire the lease.
+		leader := c.Leader()
+		c.Partition(id)
+		must(c.Node(leader).Delete(t.Context(), tree.Path{"tenants"}))(t)
+		c.Kill(leader)
+		c.Advance(20 * time.Second)
+		c.Heal()
+		s.expect(cleanerApps-10, 0)
+	})
+}
+
+func TestOldDeletionThatLosesItsOwnerIsReported(t *testing.T) {
+	onMembers(t, 1, func(t *testing.T, c *testCluster) {
+		s := newCleaners(t, c)
+		stop := s.start("a", errCleanup)
+		c.Advance(time.Second)
+		s.deleteAll()
+		c.Advance(2 * time.Minute)
+		_ = stop()
+		s.expect(0, cleanerApps)
+	})
+}
+
+func TestTakeoverRepeatsNoOldDeletion(t *testing.T) {
+	onMembers(t, 1, func(t *testing.T, c *testCluster) {
+		s := newCleaners(t, c)
+		node := c.Node("a")
+		must(node.Apply(t.Context(), cluster.Delete(tree.Path{"tenants", "t0"})))(t)
+		stop := s.start("a", nil)
+		s.expect(0, 0) // no reconciler was running at that deletion
+		s.deleteAll()
+		s.expect(cleanerApps-10, 0)
+		c.Advance(time.Minute)
+		_ = stop()
+		defer s.start("a", nil)()
+		s.expect(0, 0)
+	})
+}

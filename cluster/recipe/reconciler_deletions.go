@@ -1,0 +1,193 @@
+package recipe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+// A deleted entry is not in the tree, so the next owner of its partition finds it in the history. DESIGN.md gives the reasons.
+
+const (
+	// deletionPeriod is how long an owner has for the call of a deletion. If the partition moves earlier, the next owner
+	// repeats that call. If it moves later and the call is still needed, the owner reports errDeletionDropped.
+	deletionPeriod = time.Minute
+	// maxFormerOwners bounds the search for an owner that has stayed long enough, as when instances keep crashing.
+	maxFormerOwners = 16
+)
+
+var errDeletionDropped = fmt.Errorf("%w: the instance no longer owns the deleted entry, which still needs a call and may get none", ErrLost)
+
+// takeover is a partition whose earlier deletions are yet to be read from the history.
+type takeover struct {
+	owner *reconciledPartition
+	// revision is the one after which follow queues the partition's deletions.
+	revision uint64
+}
+
+// replayDeletions queues the deletions that the former owners of this instance's partitions may have missed, until
+// ctx is done. The partitions that arrive together share one read of the history.
+func (r *reconcilerRun) replayDeletions(ctx context.Context, s *Partitions) {
+	for {
+		select {
+		case <-r.tookOver:
+		case <-ctx.Done():
+			return
+		}
+		r.mu.Lock()
+		batch := r.takeovers
+		r.takeovers = nil
+		r.mu.Unlock()
+		_ = retry(ctx, func() error { return r.replay(ctx, s, batch) }, func(err error) {
+			if !errors.Is(err, cluster.ErrClosed) {
+				logFailure(r.node, "cannot read the deleted entries from the history; retrying", s.path, err)
+			}
+		})
+	}
+}
+
+// replay queues the deletions of one batch of takeovers.
+func (r *reconcilerRun) replay(ctx context.Context, s *Partitions, batch map[int]takeover) error {
+	var newest uint64
+	claims := make(map[uint64][]int)
+	for p, t := range batch {
+		newest, claims[t.owner.token] = max(newest, t.revision), append(claims[t.owner.token], p)
+	}
+	since, err := handledUntil(ctx, s, claims, newest)
+	if err != nil || since == newest || !writtenAfter(r.node.Tree(), r.entries.root, since) {
+		return err
+	}
+	for change, err := range unwrapped(r.node).History(ctx, r.entries.root, newest+1) {
+		if err != nil || change.Revision <= since {
+			return err
+		}
+		for entry := range r.entries.Diff(r.entries.asRoot(change.Old), r.entries.asRoot(change.New)) {
+			_, item := entry.Items()
+			if item.Exists() {
+				continue
+			}
+			t, inBatch := batch[partitionOf(entry.Key, s.cfg.Count)]
+			if inBatch && change.Revision <= t.revision {
+				r.queueDeleted(t.owner, entry.Key)
+			}
+		}
+		if change.Old.Exists() && change.Old.Newest() <= since {
+			break // the search for the previous change could read the whole history
+		}
+	}
+	return nil
+}
+
+// queueDeleted queues a key that was deleted before owner's takeover, unless it has an entry again or awaits a call already.
+func (r *reconcilerRun) queueDeleted(owner *reconciledPartition, key string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.owners[owner.index] != owner || r.byPartition[owner.index][key] != nil {
+		return
+	}
+	e := r.entry(key)
+	e.deletedAt = int32(owner.since / time.Second)
+	r.queue.add(e, causeTakeover, 0)
+	r.signal()
+}
+
+// handledUntil returns the revision, at most limit, up to which former owners have had deletionPeriod for each deletion in
+// some partitions. claims lists those partitions by the tokens of their current claims. Without a former owner, it returns limit.
+func handledUntil(ctx context.Context, s *Partitions, claims map[uint64][]int, limit uint64) (uint64, error) {
+	for range maxFormerOwners {
+		var releases []endedClaims
+		for _, token := range slices.Sorted(maps.Keys(claims)) {
+			found, err := formerClaims(ctx, s, token, claims[token])
+			if err != nil && !errors.Is(err, cluster.ErrCompacted) {
+				return 0, err
+			}
+			releases = append(releases, found...)
+		}
+		// The search continues before each claim that was too brief to make up for the earlier ones.
+		claims = make(map[uint64][]int)
+		for _, ended := range releases {
+			// A claim outlasts the start of the last call by the grace period, and after a crash by the TTL.
+			lastCall := ended.at.Add(-max(s.stopGrace, 0)).Add(-s.cfg.TTL)
+			handled, err := unwrapped(s.node).RevisionAt(ctx, lastCall.Add(-deletionPeriod))
+			if errors.Is(err, cluster.ErrCompacted) {
+				return 0, nil // all of the history is recent
+			}
+			if err != nil {
+				return 0, err
+			}
+			limit = min(limit, handled)
+			for p, token := range ended.tokens {
+				if token > handled {
+					claims[token] = append(claims[token], p)
+				}
+			}
+		}
+	}
+	return limit, nil
+}
+
+// endedClaims describes the claims that one change has ended. tokens is indexed by partition.
+type endedClaims struct {
+	at     time.Time
+	tokens map[int]uint64
+}
+
+// formerClaims returns the last claim of each partition before the revision token, as far as the history has them.
+func formerClaims(ctx context.Context, s *Partitions, token uint64, partitions []int) (found []endedClaims, err error) {
+	node, partitions := unwrapped(s.node), slices.Clone(partitions)
+	visit := func(owners tree.Item, at time.Time, wasLast bool) {
+		tokens := make(map[int]uint64)
+		partitions = slices.DeleteFunc(partitions, func(p int) bool {
+			claim, exists := owners.Child(strconv.Itoa(p))
+			if exists {
+				tokens[p] = claim.Created()
+			}
+			return exists || wasLast // with a lower Count, the last instance had the partition's keys in other partitions
+		})
+		if len(tokens) > 0 || wasLast {
+			found = append(found, endedClaims{at, tokens})
+		}
+	}
+	// A resumed lease replaces its claims with equal ones, which History does not list as a change.
+	before, err := node.TreeAt(ctx, token-1, tree.Subtree(s.owners))
+	if err != nil {
+		return nil, err
+	}
+	replaced, _, err := node.Origin(ctx, token)
+	if err != nil {
+		return nil, err
+	}
+	owners, _ := before.Get(s.owners)
+	visit(owners, replaced, false)
+	if len(partitions) == 0 {
+		return found, nil
+	}
+	for change, err := range node.History(ctx, s.owners, token) {
+		if err != nil {
+			return nil, err
+		}
+		visit(change.Old, change.Time, change.Old.Len() > 0 && change.New.Len() == 0)
+		if len(partitions) == 0 {
+			break
+		}
+	}
+	return found, nil
+}
+
+// reportDropped reports the deletions that a former owner leaves without their call, unless the next owner will repeat them.
+// After a lost lease that is unknown, because the claim can outlast the lease by a whole outage.
+func (r *reconcilerRun) reportDropped(owner *reconciledPartition) {
+	lost := errors.Is(context.Cause(owner.stopping), ErrLost) || errors.Is(context.Cause(owner.ctx), ErrLost)
+	for _, e := range owner.dropped {
+		if lost || r.now()-time.Duration(e.deletedAt)*time.Second >= deletionPeriod {
+			r.cfg.Failed(e.key, errDeletionDropped)
+		}
+	}
+}
