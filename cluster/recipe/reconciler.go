@@ -44,8 +44,8 @@ type ReconcilerConfig struct {
 	// that get entries, and defaults to [DefaultSupervisorPartitions].
 	Partitions PartitionsConfig
 	// Failed is called, possibly concurrently, when a call fails or panics, or with [cluster.ErrWrongKind] when an
-	// entry cannot be decoded. The key is empty if a Map is not an object. An error that matches [ErrLost] can also mean that
-	// a deleted entry may not get its call; see [Reconciler.Run]. The default logs the first 10 failures of
+	// entry cannot be decoded. The key is empty if a Map is not an object, and with an [ErrLost] that reports deleted
+	// entries which may not get their call; see [Reconciler.Run]. The default logs the first 10 failures of
 	// each minute to [cluster.Node.Logger], and then one line with the number of the others. The line of a call that
 	// has returned [GiveUp] has the field given_up=true.
 	Failed func(key string, err error)
@@ -158,8 +158,8 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 //
 // An instance that takes over a partition reads from the history which entries were deleted while the partition had no owner,
 // or shortly before: within a minute plus [ReconcilerConfig.Grace] and [PartitionsConfig.TTL]. Each gets a call, even if it has
-// had one. If an instance gives up a partition while a deletion has needed a call for a minute, it reports the key to
-// [ReconcilerConfig.Failed] with [ErrLost]. After a lost lease it reports each deletion that needs a call. A crashed instance reports
+// had one. If an instance gives up a partition while deletions have needed a call for a minute, or loses its lease while any needs one,
+// it calls [ReconcilerConfig.Failed] once for that partition, with an empty key and [ErrLost]. A crashed instance reports
 // nothing, and the history is limited (see [cluster.Config].HistoryAge), so keep an entry until its cleanup is done if that must happen.
 //
 // The result [Postpone] is no failure, and requests a call as [Reconciliation.After] does. A change or a resync causes an

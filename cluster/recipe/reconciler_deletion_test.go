@@ -3,6 +3,8 @@ package recipe_test
 import (
 	"context"
 	"errors"
+	"regexp"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -20,27 +22,28 @@ type cleaners struct {
 	count int
 
 	mu sync.Mutex
-	// cleaned counts the successful calls for deleted entries, and dropped the reports of ErrLost.
-	cleaned, dropped map[string]int
+	// cleaned has the deleted entries whose call has succeeded, and dropped counts those that were reported with ErrLost.
+	cleaned map[string]bool
+	dropped int
 }
+
+var droppedCount = regexp.MustCompile(`(\d+) deleted entries`)
 
 const cleanerApps = 30
 
 func newCleaners(t *testing.T, c *testCluster) *cleaners {
 	putApps(t, c.Node("a"), cleanerApps)
-	return &cleaners{t: t, c: c, count: 6, cleaned: make(map[string]int), dropped: make(map[string]int)}
+	return &cleaners{t: t, c: c, count: 6, cleaned: make(map[string]bool)}
 }
 
 // start runs an instance on a node. Its calls for deleted entries return result.
 func (s *cleaners) start(id string, result error) (stop func() error) {
-	note := func(counts map[string]int, key string) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		counts[key]++
-	}
 	cfg := recipe.ReconcilerConfig{Partitions: recipe.PartitionsConfig{Count: s.count}, Failed: func(key string, err error) {
-		if errors.Is(err, recipe.ErrLost) {
-			note(s.dropped, key)
+		if key == "" && errors.Is(err, recipe.ErrLost) {
+			n, _ := strconv.Atoi(droppedCount.FindStringSubmatch(err.Error())[1])
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.dropped += n
 		}
 	}}
 	node := s.c.Node(id)
@@ -51,7 +54,9 @@ func (s *cleaners) start(id string, result error) (stop func() error) {
 				return nil
 			}
 			if result == nil {
-				note(s.cleaned, a.Key)
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				s.cleaned[a.Key] = true
 			}
 			return result
 		})
@@ -66,11 +71,11 @@ func (s *cleaners) expect(cleaned, dropped int) {
 	s.c.Advance(40 * time.Second)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.cleaned) != cleaned || len(s.dropped) != dropped {
-		s.t.Errorf("%d deletions had their call and %d were reported, want %d and %d", len(s.cleaned), len(s.dropped), cleaned, dropped)
+	if len(s.cleaned) != cleaned || s.dropped != dropped {
+		s.t.Errorf("%d deletions had their call and %d were reported, want %d and %d", len(s.cleaned), s.dropped, cleaned, dropped)
 	}
 	clear(s.cleaned)
-	clear(s.dropped)
+	s.dropped = 0
 }
 
 var errCleanup = errors.New("the cleanup has failed")
@@ -169,5 +174,28 @@ func TestTakeoverRepeatsNoOldDeletion(t *testing.T) {
 		_ = stop()
 		defer s.start("a", nil)()
 		s.expect(0, 0)
+	})
+}
+
+func TestSlowFailedDoesNotDelayAStopForEachDeletion(t *testing.T) {
+	onMembers(t, 1, func(t *testing.T, c *testCluster) {
+		node := c.Node("a")
+		putApps(t, node, 600)
+		cfg := recipe.ReconcilerConfig{Failed: func(string, error) { time.Sleep(100 * time.Millisecond) }}
+		controller := startController(t, node, "a", cfg, func(_ context.Context, a *recipe.Reconciliation[app]) error {
+			if !a.Exists {
+				a.After(time.Hour)
+			}
+			return nil
+		})
+		c.Advance(time.Second)
+		must(node.Delete(t.Context(), tree.Path{"tenants"}))(t)
+		c.Advance(2 * time.Minute)
+		began := time.Now()
+		controller.stop()
+		took := time.Since(began)
+		if took > time.Second {
+			t.Errorf("Run returns after %v, and keeps its partitions for that long", took)
+		}
 	})
 }

@@ -17,13 +17,13 @@ import (
 
 const (
 	// deletionPeriod is how long an owner has for the call of a deletion. If the partition moves earlier, the next owner
-	// repeats that call. If it moves later and the call is still needed, the owner reports errDeletionDropped.
+	// repeats that call. If it moves later and the call is still needed, the owner reports that in reportDropped.
 	deletionPeriod = time.Minute
 	// maxFormerOwners bounds the search for an owner that has stayed long enough, as when instances keep crashing.
 	maxFormerOwners = 16
+	// maxDroppedKeys bounds the keys that one error of reportDropped lists.
+	maxDroppedKeys = 10
 )
-
-var errDeletionDropped = fmt.Errorf("%w: the instance no longer owns the deleted entry, which still needs a call and may get none", ErrLost)
 
 // takeover is a partition whose earlier deletions are yet to be read from the history.
 type takeover struct {
@@ -183,11 +183,19 @@ func formerClaims(ctx context.Context, s *Partitions, token uint64, partitions [
 
 // reportDropped reports the deletions that a former owner leaves without their call, unless the next owner will repeat them.
 // After a lost lease that is unknown, because the claim can outlast the lease by a whole outage.
+// There is one report for all keys, because the partition's next owner waits for Failed.
 func (r *reconcilerRun) reportDropped(owner *reconciledPartition) {
 	lost := errors.Is(context.Cause(owner.stopping), ErrLost) || errors.Is(context.Cause(owner.ctx), ErrLost)
+	var keys []string
 	for _, e := range owner.dropped {
 		if lost || r.now()-time.Duration(e.deletedAt)*time.Second >= deletionPeriod {
-			r.cfg.Failed(e.key, errDeletionDropped)
+			keys = append(keys, e.key)
 		}
 	}
+	if len(keys) == 0 {
+		return
+	}
+	slices.Sort(keys)
+	r.cfg.Failed("", fmt.Errorf("%w: the instance no longer owns partition %d, where %d deleted entries still need a call and may get none, including %q",
+		ErrLost, owner.index, len(keys), keys[:min(len(keys), maxDroppedKeys)]))
 }
