@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"regexp"
+	"runtime"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -196,6 +198,47 @@ func TestSlowFailedDoesNotDelayAStopForEachDeletion(t *testing.T) {
 		took := time.Since(began)
 		if took > time.Second {
 			t.Errorf("Run returns after %v, and keeps its partitions for that long", took)
+		}
+	})
+}
+
+func TestPartitionsThatArriveOneByOneShareReadsOfTheHistory(t *testing.T) {
+	allocated := func(work func()) uint64 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		work()
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	onMembers(t, 1, func(t *testing.T, c *testCluster) {
+		const entries = 200
+		node := c.Node("a")
+		var calls atomic.Int64
+		start := func(name string) (stop func() error) {
+			cfg := recipe.ReconcilerConfig{Workers: entries, Partitions: recipe.PartitionsConfig{Count: 128}}
+			reconciler := must(recipe.NewReconciler(node, controllerPath, appsOn(t, node), cfg))(t)
+			return background(t, func(ctx context.Context) error {
+				return reconciler.Run(ctx, name, func(_ context.Context, a *recipe.Reconciliation[app]) error {
+					// Each partition moves when its own calls have returned.
+					time.Sleep(2*time.Second + time.Duration(calls.Add(1)%entries)*10*time.Millisecond)
+					a.After(0)
+					return nil
+				})
+			})
+		}
+		defer start("a")()
+		c.Advance(2 * time.Minute)
+		writes := allocated(func() {
+			for i := range 2000 {
+				must(node.Apply(t.Context(), appsOn(t, node).Ref(appKey(i%entries)).PutOps(app{Spec: i})...))(t)
+			}
+		})
+		takeover := allocated(func() {
+			start("b")
+			c.Advance(15 * time.Second)
+		})
+		if takeover > 5*writes {
+			t.Errorf("the takeover allocates %d bytes to read changes that took %d to write", takeover, writes)
 		}
 	})
 }

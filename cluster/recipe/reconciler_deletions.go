@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -19,6 +20,8 @@ const (
 	// deletionPeriod is how long an owner has for the call of a deletion. If the partition moves earlier, the next owner
 	// repeats that call. If it moves later and the call is still needed, the owner reports that in reportDropped.
 	deletionPeriod = time.Minute
+	// replayPause separates two reads of the history. Partitions arrive one by one, as their former owner's calls return.
+	replayPause = 5 * time.Second
 	// maxFormerOwners bounds the search for an owner that has stayed long enough, as when instances keep crashing.
 	maxFormerOwners = 16
 	// maxDroppedKeys bounds the keys that one error of reportDropped lists.
@@ -33,7 +36,7 @@ type takeover struct {
 }
 
 // replayDeletions queues the deletions that the former owners of this instance's partitions may have missed, until
-// ctx is done. The partitions that arrive together share one read of the history.
+// ctx is done. The partitions that arrive during one read of the history, or the pause after it, share the next read.
 func (r *reconcilerRun) replayDeletions(ctx context.Context, s *Partitions) {
 	for {
 		select {
@@ -50,6 +53,7 @@ func (r *reconcilerRun) replayDeletions(ctx context.Context, s *Partitions) {
 				logFailure(r.node, "cannot read the deleted entries from the history; retrying", s.path, err)
 			}
 		})
+		ctxutil.Sleep(ctx, replayPause)
 	}
 }
 
@@ -102,13 +106,9 @@ func (r *reconcilerRun) queueDeleted(owner *reconciledPartition, key string) {
 // some partitions. claims lists those partitions by the tokens of their current claims. Without a former owner, it returns limit.
 func handledUntil(ctx context.Context, s *Partitions, claims map[uint64][]int, limit uint64) (uint64, error) {
 	for range maxFormerOwners {
-		var releases []endedClaims
-		for _, token := range slices.Sorted(maps.Keys(claims)) {
-			found, err := formerClaims(ctx, s, token, claims[token])
-			if err != nil && !errors.Is(err, cluster.ErrCompacted) {
-				return 0, err
-			}
-			releases = append(releases, found...)
+		releases, err := formerClaims(ctx, s, claims)
+		if err != nil {
+			return 0, err
 		}
 		// The search continues before each claim that was too brief to make up for the earlier ones.
 		claims = make(map[uint64][]int)
@@ -139,46 +139,76 @@ type endedClaims struct {
 	tokens map[int]uint64
 }
 
-// formerClaims returns the last claim of each partition before the revision token, as far as the history has them.
-func formerClaims(ctx context.Context, s *Partitions, token uint64, partitions []int) (found []endedClaims, err error) {
-	node, partitions := unwrapped(s.node), slices.Clone(partitions)
-	visit := func(owners tree.Item, at time.Time, wasLast bool) {
-		tokens := make(map[int]uint64)
+// formerClaims returns the claim before each of the given ones, as far as the history has them. claims is as for handledUntil.
+func formerClaims(ctx context.Context, s *Partitions, claims map[uint64][]int) (found []endedClaims, err error) {
+	if len(claims) == 0 {
+		return nil, nil
+	}
+	node, tokens := unwrapped(s.node), slices.Sorted(maps.Keys(claims))
+	// visit notes the claims that owners has for some partitions, and returns the other partitions.
+	visit := func(partitions []int, owners tree.Item, at time.Time, wasLast bool) []int {
+		ended := endedClaims{at, make(map[int]uint64)}
 		partitions = slices.DeleteFunc(partitions, func(p int) bool {
 			claim, exists := owners.Child(strconv.Itoa(p))
 			if exists {
-				tokens[p] = claim.Created()
+				ended.tokens[p] = claim.Created()
 			}
 			return exists || wasLast // with a lower Count, the last instance had the partition's keys in other partitions
 		})
-		if len(tokens) > 0 || wasLast {
-			found = append(found, endedClaims{at, tokens})
+		if len(ended.tokens) > 0 || wasLast {
+			found = append(found, ended)
 		}
+		return partitions
 	}
-	// A resumed lease replaces its claims with equal ones, which History does not list as a change.
-	before, err := node.TreeAt(ctx, token-1, tree.Subtree(s.owners))
-	if err != nil {
-		return nil, err
+	// pending has the partitions whose given claim the search has passed, and whose former claim it has not reached.
+	var pending []int
+	passTo := func(revision uint64) error {
+		for len(tokens) > 0 && tokens[len(tokens)-1] >= revision {
+			token := tokens[len(tokens)-1]
+			tokens = tokens[:len(tokens)-1]
+			partitions := claims[token]
+			// A resumed lease replaces its claims with equal ones, which History does not list as a change.
+			if token > revision {
+				owners, at, err := ownersBefore(ctx, s, token)
+				if err != nil && !errors.Is(err, cluster.ErrCompacted) {
+					return err
+				}
+				partitions = visit(slices.Clone(partitions), owners, at, false)
+			}
+			pending = append(pending, partitions...)
+		}
+		return nil
 	}
-	replaced, _, err := node.Origin(ctx, token)
-	if err != nil {
-		return nil, err
-	}
-	owners, _ := before.Get(s.owners)
-	visit(owners, replaced, false)
-	if len(partitions) == 0 {
-		return found, nil
-	}
-	for change, err := range node.History(ctx, s.owners, token) {
+	for change, err := range node.History(ctx, s.owners, slices.Max(tokens)+1) {
+		if err == nil {
+			err = passTo(change.Revision)
+		}
 		if err != nil {
 			return nil, err
 		}
-		visit(change.Old, change.Time, change.Old.Len() > 0 && change.New.Len() == 0)
-		if len(partitions) == 0 {
+		if len(pending) > 0 {
+			pending = visit(pending, change.Old, change.Time, change.Old.Len() > 0 && change.New.Len() == 0)
+		}
+		if len(pending) == 0 && len(tokens) == 0 {
 			break
 		}
 	}
-	return found, nil
+	err = passTo(0)
+	return found, err
+}
+
+// ownersBefore returns the claims as they were just before a revision, and the time of that revision.
+func ownersBefore(ctx context.Context, s *Partitions, revision uint64) (owners tree.Item, at time.Time, err error) {
+	node := unwrapped(s.node)
+	at, _, err = node.Origin(ctx, revision)
+	if err != nil {
+		return owners, at, err
+	}
+	before, err := node.TreeAt(ctx, revision-1, tree.Subtree(s.owners))
+	if err == nil {
+		owners, _ = before.Get(s.owners)
+	}
+	return owners, at, err
 }
 
 // reportDropped reports the deletions that a former owner leaves without their call, unless the next owner will repeat them.
