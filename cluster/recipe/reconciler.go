@@ -157,8 +157,9 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 //     a second, so an entry that keeps failing gets about one call a second at most, whatever changes it.
 //
 // An instance that takes over a partition reads from the history which entries were deleted while the partition had no owner,
-// or shortly before: within a minute plus [ReconcilerConfig.Grace] and [PartitionsConfig.TTL]. Each gets a call, even if it has
-// had one. If an instance gives up a partition while deletions have needed a call for a minute, or loses its lease while any needs one,
+// or shortly before: within a minute plus [ReconcilerConfig.Grace] and [PartitionsConfig.TTL]. After a crash, the minute
+// ends with an earlier write, so an outage of the cluster does not use it up. Each such entry gets a call, even if it has had one.
+// If an instance gives up a partition while deletions have needed a call for a minute, or loses its lease while any needs one,
 // it calls [ReconcilerConfig.Failed] once for that partition, with an empty key and [ErrLost]. A crashed instance reports
 // nothing, and the history is limited (see [cluster.Config].HistoryAge), so keep an entry until its cleanup is done if that must happen.
 //

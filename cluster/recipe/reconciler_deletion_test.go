@@ -3,6 +3,7 @@ package recipe_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"runtime"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -241,4 +243,33 @@ func TestPartitionsThatArriveOneByOneShareReadsOfTheHistory(t *testing.T) {
 			t.Errorf("the takeover allocates %d bytes to read changes that took %d to write", takeover, writes)
 		}
 	})
+}
+
+// A TTL pauses while the cluster is down, so the owner's claims end long after its crash.
+func TestDeletionJustBeforeAnOutageGetsItsCall(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		// The crash comes at different times after the last refresh of the lease.
+		for offset := time.Duration(0); offset < 5*time.Second; offset += tier.Pick[time.Duration](1400, 200) * time.Millisecond {
+			t.Run(fmt.Sprint(nodes, " nodes after ", offset), func(t *testing.T) {
+				onMembers(t, nodes, func(t *testing.T, c *testCluster) {
+					s := newCleaners(t, c)
+					stop := s.start("a", errCleanup)
+					c.Advance(2*time.Minute + offset)
+					s.deleteAll()
+					ids := c.IDs()
+					for _, id := range ids {
+						c.Kill(id)
+					}
+					_ = stop()
+					s.dropped = 0 // a crashed process reports nothing
+					time.Sleep(5 * time.Minute)
+					for _, id := range ids {
+						c.Restart(id)
+					}
+					defer s.start("a", nil)()
+					s.expect(cleanerApps, 0)
+				})
+			})
+		}
+	}
 }

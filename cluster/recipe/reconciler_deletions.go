@@ -113,9 +113,7 @@ func handledUntil(ctx context.Context, s *Partitions, claims map[uint64][]int, l
 		// The search continues before each claim that was too brief to make up for the earlier ones.
 		claims = make(map[uint64][]int)
 		for _, ended := range releases {
-			// A claim outlasts the start of the last call by the grace period, and after a crash by the TTL.
-			lastCall := ended.at.Add(-max(s.stopGrace, 0)).Add(-s.cfg.TTL)
-			handled, err := unwrapped(s.node).RevisionAt(ctx, lastCall.Add(-deletionPeriod))
+			handled, err := ended.handled(ctx, s)
 			if errors.Is(err, cluster.ErrCompacted) {
 				return 0, nil // all of the history is recent
 			}
@@ -135,8 +133,29 @@ func handledUntil(ctx context.Context, s *Partitions, claims map[uint64][]int, l
 
 // endedClaims describes the claims that one change has ended. tokens is indexed by partition.
 type endedClaims struct {
-	at     time.Time
-	tokens map[int]uint64
+	at time.Time
+	// expired is set if a lease ended in that change.
+	expired bool
+	tokens  map[int]uint64
+}
+
+// handled returns the last revision for whose deletions the claims' owner has had deletionPeriod.
+func (e endedClaims) handled(ctx context.Context, s *Partitions) (uint64, error) {
+	node := unwrapped(s.node)
+	// A claim outlasts the start of the last call by the grace period, and after a crash by the TTL.
+	lastCall := e.at.Add(-max(s.stopGrace, 0)).Add(-s.cfg.TTL)
+	if e.expired {
+		// A TTL pauses while the cluster is down, so the owner may have crashed right after the last change before then.
+		last, err := node.RevisionAt(ctx, lastCall)
+		if err != nil || last == 0 {
+			return 0, err
+		}
+		lastCall, _, err = node.Origin(ctx, last)
+		if err != nil {
+			return 0, err
+		}
+	}
+	return node.RevisionAt(ctx, lastCall.Add(-deletionPeriod))
 }
 
 // formerClaims returns the claim before each of the given ones, as far as the history has them. claims is as for handledUntil.
@@ -146,8 +165,8 @@ func formerClaims(ctx context.Context, s *Partitions, claims map[uint64][]int) (
 	}
 	node, tokens := unwrapped(s.node), slices.Sorted(maps.Keys(claims))
 	// visit notes the claims that owners has for some partitions, and returns the other partitions.
-	visit := func(partitions []int, owners tree.Item, at time.Time, wasLast bool) []int {
-		ended := endedClaims{at, make(map[int]uint64)}
+	visit := func(partitions []int, owners tree.Item, at time.Time, expired, wasLast bool) []int {
+		ended := endedClaims{at, expired, make(map[int]uint64)}
 		partitions = slices.DeleteFunc(partitions, func(p int) bool {
 			claim, exists := owners.Child(strconv.Itoa(p))
 			if exists {
@@ -173,7 +192,7 @@ func formerClaims(ctx context.Context, s *Partitions, claims map[uint64][]int) (
 				if err != nil && !errors.Is(err, cluster.ErrCompacted) {
 					return err
 				}
-				partitions = visit(slices.Clone(partitions), owners, at, false)
+				partitions = visit(slices.Clone(partitions), owners, at, false, false)
 			}
 			pending = append(pending, partitions...)
 		}
@@ -187,7 +206,7 @@ func formerClaims(ctx context.Context, s *Partitions, claims map[uint64][]int) (
 			return nil, err
 		}
 		if len(pending) > 0 {
-			pending = visit(pending, change.Old, change.Time, change.Old.Len() > 0 && change.New.Len() == 0)
+			pending = visit(pending, change.Old, change.Time, change.Reasons.Has(cluster.ReasonLease), change.Old.Len() > 0 && change.New.Len() == 0)
 		}
 		if len(pending) == 0 && len(tokens) == 0 {
 			break
