@@ -19,7 +19,8 @@ func (f Func) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 type Handler http.HandlerFunc
 
 // RoundTrip implements http.RoundTripper. The body of the response is a stream
-// that the handler writes.
+// that the handler writes. As with a real transport, a request whose context ends
+// before the response begins gets an error, and not the handler's response to that.
 func (h Handler) RoundTrip(r *http.Request) (*http.Response, error) {
 	reader, writer := io.Pipe()
 	w := &pipeResponse{header: make(http.Header), body: writer, started: make(chan int, 1)}
@@ -29,7 +30,12 @@ func (h Handler) RoundTrip(r *http.Request) (*http.Response, error) {
 		writer.Close()
 	}()
 	context.AfterFunc(r.Context(), func() { reader.CloseWithError(context.Cause(r.Context())) })
-	return &http.Response{StatusCode: <-w.started, Header: w.header, Body: reader}, nil
+	status := <-w.started
+	err := context.Cause(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	return &http.Response{StatusCode: status, Header: w.header, Body: reader}, nil
 }
 
 // pipeResponse is the handler's side of a response. Only the handler's
