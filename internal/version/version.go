@@ -10,7 +10,7 @@ import (
 
 // source is the version of these sources: the next release with the suffix "-dev", except in the
 // commit of a release. See "Making a release" in docs/internals/maintaining.md.
-const source = "v0.11.0-dev"
+const source = "v0.12.0-dev"
 
 const modulePath = "example.com/gstate"
 

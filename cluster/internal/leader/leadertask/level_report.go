@@ -86,5 +86,5 @@ func describeTooOld(members []releases.Response, leader string, known fsm.Level)
 	if len(reasons) == 0 {
 		return olderLeader
 	}
-	return strings.Join(reasons, "; ") + "; stop all members and mirrors and start them with this release, or upgrade to v0.10.0 first"
+	return strings.Join(reasons, "; ") + "; stop all members and mirrors and start them with this release, or upgrade through v0.10.0 and v0.11.0"
 }

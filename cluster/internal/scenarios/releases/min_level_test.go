@@ -118,7 +118,7 @@ func TestOldClusterBecomesWritableWithAVoterDown(t *testing.T) {
 
 func TestMemberOfAnOldReleaseKeepsTheOthersFromWriting(t *testing.T) {
 	const advice = "member c runs an older release, or one of its mirrors does; " +
-		"stop all members and mirrors and start them with this release, or upgrade to v0.10.0 first"
+		"stop all members and mirrors and start them with this release, or upgrade through v0.10.0 and v0.11.0"
 	testcluster.RunStored(t, "3-plain", nil, func(t *testing.T, v *testcluster.Virtual) {
 		v.Releases["c"] = 3
 		for _, id := range []string{"c", "b", "a"} {

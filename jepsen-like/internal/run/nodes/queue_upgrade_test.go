@@ -18,7 +18,7 @@ import (
 // Waiting, delayed, unique, failed, dead and running jobs pass between the workers of two releases.
 func TestQueueDrainsThroughARollingUpgrade(t *testing.T) {
 	tier.Slow(t)
-	const release = "f897c8ae"
+	const release = "a7d2283d"
 	const source, members = "jepsen-like/internal/run/nodes/testdata/worker", 3
 	check := func(errs ...error) {
 		t.Helper()

@@ -7,7 +7,7 @@
 //
 //	go -C jepsen-like run . simulate -kind networks -seeds 1-20
 //	go -C jepsen-like test ./internal/run/nodes -v -timeout 30m -run TestNodesCatchUpOnRealNetworks -networks 1
-//	go -C jepsen-like test ./internal/run/nodes -v -timeout 30m -run TestMixedReleasesCatchUp -networks 1 -other-commit f897c8ae
+//	go -C jepsen-like test ./internal/run/nodes -v -timeout 30m -run TestMixedReleasesCatchUp -networks 1 -other-commit a7d2283d
 //
 // A machine that "vanishes" sends no reset, and its member returns with its disk at a new IP address. A "distant"
 // link has a round trip of 40, 150 or 300 ms, and carries 512 KiB or 1 MiB per second. Its "transfer time" is 5 s,
