@@ -98,7 +98,7 @@ type Config struct {
 	KeepAlive time.Duration
 	// MaxStreamAge limits how long a watch stream stays open, so that its client passes through the
 	// service's middleware again. A stream ends at a random time in the last fifth of this age, and clients resume it.
-	// A watch of every change is exempt, because it could miss one meanwhile. The default is 5 minutes.
+	// To resume a watch of every change without a gap, its caller needs [History]. The default is 5 minutes.
 	MaxStreamAge time.Duration
 	// EventTimeout is how long a client may take to accept one watch event,
 	// keep-alive comment or chunk of a backup before the handler closes the stream.

@@ -3,6 +3,7 @@ package web_test
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -83,6 +84,37 @@ func TestPythonAgentServesOtherTenantsBesideOneAtItsQuota(t *testing.T) {
 	expect("starting other.apps.web web:2")
 	if item, _ := node.Tree().Get(tree.Path{"tenants", "full", "apps", "web", "running"}); item.Value().Str() != "web:2" {
 		t.Errorf("without its quota, the tenant runs %v", item.Value())
+	}
+}
+
+func TestPythonAgentWithoutHistoryOutlastsItsStreams(t *testing.T) {
+	tier.Slow(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	node, err := cluster.Open(ctx, cluster.Config{Dev: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	handler := web.Handler(node, web.Config{Authorize: readsAndWrites, MaxStreamAge: 100 * time.Millisecond})
+	var resumes atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Last-Event-ID") != "" { // each change falls between two streams
+			_, err := node.Set(ctx, tree.Path{"tenants", "acme", "apps", fmt.Sprint("web", resumes.Add(1)), "image"}, "web:1")
+			if err != nil {
+				t.Error(err)
+			}
+		}
+		handler.ServeHTTP(w, r)
+	}))
+	defer server.Close()
+	lines, stop := startManualAgent(ctx, t, server.URL)
+	defer stop()
+	for n := 1; n <= 3; n++ {
+		want := fmt.Sprintf("starting acme.apps.web%d web:1", n)
+		if !lines.Scan() || lines.Text() != want {
+			t.Fatalf("the agent prints %q, want %q", lines.Text(), want)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package web_test
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -78,12 +79,11 @@ func TestStreamsEndInTheLastFifthOfTheirAge(t *testing.T) {
 	}
 }
 
-func TestStreamsThatDoNotEndForAge(t *testing.T) {
+func TestStreamsWithTheHighestAgeDoNotEnd(t *testing.T) {
 	withRooms(t, func(t *testing.T, node *cluster.Node) {
-		short, endless := streamHandlers(node, time.Second, false, nil), streamHandlers(node, math.MaxInt64, false, nil)
+		endless := streamHandlers(node, math.MaxInt64, false, nil)
 		streams := []*openStream{
-			openAs(t, short["API"], "", "path=rooms&every=true"), openAs(t, short["API"], "", "path=rooms&end-when-slow=true"),
-			openAs(t, endless["API"], "", "path=rooms"), openAs(t, endless["feed"], "", ""),
+			openAs(t, endless["API"], "", "path=rooms"), openAs(t, endless["API"], "", "path=rooms&every=true"), openAs(t, endless["feed"], "", ""),
 		}
 		time.Sleep(6 * time.Minute)
 		for i, s := range streams {
@@ -92,6 +92,109 @@ func TestStreamsThatDoNotEndForAge(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The last event has the node's revision, so that an idle watch resumes whatever the history has lost meanwhile.
+func TestWatchOfEveryChangeAges(t *testing.T) {
+	for _, parameters := range []string{"every=true", "end-when-slow=true", "every=true&since=1", "every=true&pace=1m", "every=true&progress=7s&only-children=true"} {
+		withRooms(t, func(t *testing.T, node *cluster.Node) {
+			s := openAs(t, streamHandlers(node, 10*time.Second, false, nil)["API"], "", "path=rooms&"+parameters)
+			time.Sleep(7500 * time.Millisecond)
+			mustApply(t, node, cluster.Put(tree.Path{"elsewhere"}, 1))
+			early := s.ended.Load()
+			time.Sleep(2500 * time.Millisecond)
+			synctest.Wait()
+			want := fmt.Sprintf("event: progress\nid: %d\ndata: {\"revision\":%[1]d}\n\nretry: 100\n\n", node.Tree().Revision())
+			if early || !s.ended.Load() || !strings.HasSuffix(s.text(), want) {
+				t.Errorf("%s: ended early: %t, in time: %t:\n%s", parameters, early, s.ended.Load(), s.text())
+			}
+		})
+	}
+}
+
+func TestSlowReaderOfEveryChangeDoesNotOutlastTheAge(t *testing.T) {
+	withRooms(t, func(t *testing.T, node *cluster.Node) {
+		api := streamHandlers(node, 3*time.Second, false, nil)["API"]
+		response, err := (&http.Client{Transport: fakehttp.Handler(api.ServeHTTP)}).Get("http://a/v1/watch?path=n&every=true")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		for n := range 20 {
+			mustApply(t, node, cluster.Put(tree.Path{"n"}, fmt.Sprint(n, strings.Repeat("x", 100_000))))
+		}
+		start, events := time.Now(), 0
+		for lines := bufio.NewReader(response.Body); err == nil; {
+			var line string
+			line, err = lines.ReadString('\n')
+			if strings.HasPrefix(line, "data:") {
+				events++
+				time.Sleep(time.Second)
+			}
+		}
+		if err != io.EOF || events < 3 || time.Since(start) > 6*time.Second {
+			t.Errorf("%d events in %v, and then %v", events, time.Since(start), err)
+		}
+	})
+}
+
+func TestGoClientFollowsEveryChangeBetweenStreams(t *testing.T) {
+	for name, test := range map[string]struct {
+		authorize func(*http.Request) (web.Rights, error)
+		// path is written during the watch of "n".
+		path   string
+		resets bool
+	}{
+		"with history":             {policy.Everyone, "n", false},
+		"without history":          {readsAndWrites, "n", true},
+		"without history and idle": {readsAndWrites, "other", false},
+	} {
+		withRooms(t, func(t *testing.T, node *cluster.Node) {
+			var signedOut atomic.Bool
+			api := web.Handler(node, web.Config{Authorize: test.authorize, MaxStreamAge: time.Second})
+			nodes := agingClient(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if signedOut.Load() {
+					w.WriteHeader(http.StatusForbidden)
+					return
+				}
+				api.ServeHTTP(w, r)
+			}))
+			mustApply(t, node, cluster.Put(tree.Path{"n"}, 0))
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			var watching sync.WaitGroup
+			var ended error
+			last, resets := node.Tree().Revision(), 0
+			watching.Go(func() {
+				for event, err := range nodes.Watch(ctx, tree.Path{"n"}, client.EveryChange(), client.Since(last)) {
+					if ended = err; err != nil {
+						return
+					}
+					if event.Reset {
+						resets++
+					}
+					if event.Revision <= last || event.Revision > last+1 && !event.Reset {
+						t.Errorf("%s: revision %d follows %d", name, event.Revision, last)
+					}
+					last = event.Revision
+				}
+			})
+			time.Sleep(500 * time.Millisecond)
+			for n := range 50 {
+				mustApply(t, node, cluster.Put(tree.Path{test.path}, n+1))
+				time.Sleep(130 * time.Millisecond)
+			}
+			time.Sleep(time.Second)
+			item, _ := node.Tree().Get(tree.Path{"n"})
+			signedOut.Store(true)
+			time.Sleep(2 * time.Second)
+			mustApply(t, node, cluster.Put(tree.Path{"n"}, "after the sign-out"))
+			watching.Wait()
+			if !errors.Is(ended, client.ErrForbidden) || last != item.Modified() || resets > 0 != test.resets {
+				t.Errorf("%s: the watch ends at revision %d, want %d, after %d resets with %v", name, last, item.Modified(), resets, ended)
+			}
+		})
+	}
 }
 
 func TestAgeDoesNotCutAnEventShort(t *testing.T) {

@@ -37,7 +37,7 @@ type follower struct {
 	access       *watchAccess
 	out          *stream
 	withPosition func(content, cluster.Position) content
-	// monitor and milestones are nil unless the stream is a feed's.
+	// monitor is nil unless the stream is a feed's, and milestones unless it is that or reports every change.
 	monitor    *feedMonitor
 	milestones *nodehook.Milestones
 }
@@ -87,10 +87,13 @@ func (f *follower) follow() error {
 	f.withPosition = h.positionWriter(c)
 	c.memory.Stream()
 	var err error
-	if h.feed == nil {
-		err = f.watchOne(waiting)
-	} else {
+	switch {
+	case h.feed != nil:
 		err = f.watchSelections(waiting)
+	case c.every || c.endWhenSlow:
+		err = f.watchEveryChange(waiting)
+	default:
+		err = f.watchOne(waiting, waiting)
 	}
 	if err == nil || f.out.opened && f.access.selectFailed() {
 		return nil // an error event would describe the watch, and could keep the client from reconnecting
@@ -134,7 +137,16 @@ func (f *follower) watchSelection(ctx context.Context) error {
 	if f.h.feed.hasViews() {
 		return f.watchViews(ctx)
 	}
-	return f.watchOne(ctx)
+	return f.watchOne(ctx, ctx)
+}
+
+// watchEveryChange is like watchOne, but the end of young asks for one more event, which is a progress event if nothing
+// has changed. The client thus resumes from the present. The revision of its last change may have left the history,
+// and a caller that may not read the past can resume only if nothing at its paths is newer.
+func (f *follower) watchEveryChange(young context.Context) error {
+	f.milestones = nodehook.NewMilestones()
+	defer context.AfterFunc(young, func() { f.milestones.Add(0) })()
+	return f.watchOne(f.ctx, young)
 }
 
 func (f *follower) watchOptions() []cluster.WatchOption {
@@ -145,8 +157,9 @@ func (f *follower) watchOptions() []cluster.WatchOption {
 	return options
 }
 
-// watchOne sends the events of the only query, until the watch fails or ctx ends.
-func (f *follower) watchOne(ctx context.Context) error {
+// watchOne sends the events of the only query, until the watch fails or ctx ends. The end of young, which is ctx or
+// derived from it, makes the current or next event the last.
+func (f *follower) watchOne(ctx, young context.Context) error {
 	c, query, options := f.c, f.queries[0], f.watchOptions()
 	encoder := &eventEncoder{
 		resumed: f.from.since != nil, path: query.Path(), deltas: c.options.delta, changes: c.options.changes,
@@ -163,10 +176,11 @@ func (f *follower) watchOne(ctx context.Context) error {
 		if err == nil {
 			err = f.sendOne(encoder, event)
 		}
+		err = cmp.Or(err, context.Cause(young))
 		if err != nil {
 			return err
 		}
-		f.rest(ctx)
+		f.rest(young)
 	}
 	return nil
 }
@@ -244,9 +258,7 @@ func (f *follower) send(event cluster.Event, large bool, encode func() (content,
 		frame = withRetry(frame)
 	}
 	err = f.out.send(f.ctx, frame)
-	// A watch of every change could miss one while it reconnects: the history may be compacted meanwhile,
-	// or its caller may not read the past.
-	if first && !c.every && !c.endWhenSlow {
+	if first {
 		f.age.start(h.cfg.MaxStreamAge)
 	}
 	f.begun, f.paces = true, c.pace > 0

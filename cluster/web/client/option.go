@@ -135,6 +135,9 @@ func Since(revision uint64) Option {
 
 // EveryChange makes Watch or WatchQuery yield every change instead of only the latest
 // result. If a node no longer retains a change, the next event has Reset set.
+//
+// Replaying a change needs the permission history. Without it, a change between two streams causes a Reset
+// if the node has ended the first for its age, and otherwise [ErrForbidden].
 func EveryChange() Option { return only("EveryChange", Param("every", "true"), watches...) }
 
 // WithChanges makes Watch or WatchQuery set [api.Event.Changes].

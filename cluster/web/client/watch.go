@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -47,7 +48,7 @@ const (
 // event, so are unreachable nodes, and busy ones with a growing delay: a node that is short of
 // memory ends watches. To continue after an error, pass the last revision to [Since].
 //
-// A node ends a stream after a few minutes, unless EveryChange is set. The watch then resumes at the same address.
+// A node ends a stream after a few minutes. The watch then resumes at the same address.
 //
 // Each attempt follows a random pause, so that the clients of a lost node do not return together.
 //
@@ -120,12 +121,13 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 		r.onConnect = link.set
 		for n, backoff := 0, reconnectDelay; len(failed) < len(order); n++ {
 			received, delay := false, jittered(reconnectDelay)
-			err := c.stream(ctx, c.bases[order[n%len(order)]], at.resume(r), func(e event) bool {
+			err := c.streamAfter(ctx, c.bases[order[n%len(order)]], r, at, func(e event) bool {
 				received = true
 				return !at.advance(e) || yield(e.Event, nil)
 			})
 			if received && errors.Is(err, errAged) {
 				n-- // this node works, whereas the next one may take a whole timeout to fail
+				at.aged = true
 			} else {
 				link.set("")
 			}
@@ -138,6 +140,9 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 			case received:
 				failed, giveUp, backoff = nil, time.Now().Add(c.timeout), reconnectDelay
 				delay = rand.N(reconnectDelay) // another node is probably ready
+				if every && at.aged {
+					delay = 0 // the caller may be unable to replay what it misses, and the age was random
+				}
 			default:
 				failed = append(failed, err)
 			}
@@ -169,6 +174,27 @@ func (c *connection) set(address string) {
 		c.address = address
 		c.report(address)
 	}
+}
+
+// streamAfter is like stream, and continues at p. A node refuses to replay changes for a caller that may not read
+// the past. If the node has caused that gap itself, by ending a stream for its age, the watch continues with a reset.
+func (c *Client) streamAfter(ctx context.Context, base string, r request, p position, receive func(event) bool) error {
+	opened := false
+	pass := func(e event) bool {
+		opened = true
+		return receive(e)
+	}
+	err := c.stream(ctx, base, p.resume(r), pass)
+	if opened || !p.every || !p.aged || !errors.Is(err, ErrForbidden) {
+		return err
+	}
+	r.query = maps.Clone(r.query)
+	r.query.Del("since")
+	// If this node is behind p, position.advance drops the reset, and each change up to p.
+	return c.stream(ctx, base, new(position).resume(r), func(e event) bool {
+		e.Reset = e.Reset || !opened
+		return pass(e)
+	})
 }
 
 // stream passes the events of one node to receive. It returns the error that broke the
@@ -221,6 +247,8 @@ func checkFeed(method string, header http.Header) error {
 type position struct {
 	// every reports that the watch delivers every change.
 	every bool
+	// aged reports that the stream of the last event has ended because of its age.
+	aged bool
 	// since is the last revision received, and last is the last result delivered, or nil.
 	since *uint64
 	last  *api.QueryResult
@@ -250,7 +278,7 @@ func (p *position) advance(e event) bool {
 	if e.RolledBack || p.identity != "" && e.identity != "" && e.identity != p.identity {
 		p.since, p.last = nil, nil // the node has started over
 	}
-	p.identity = cmp.Or(e.identity, p.identity)
+	p.identity, p.aged = cmp.Or(e.identity, p.identity), false
 	// A feed can have another result at the same revision, if the caller or its query has changed.
 	if p.since != nil && (e.Revision < *p.since || e.Revision == *p.since && (!e.Reset || p.every)) {
 		return false

@@ -48,30 +48,36 @@ def reconcile(child):
 
 
 def follow(headers):
+    """Handle the events of one stream, and return whether the node has ended it for its age."""
     parameters = {"text": QUERY, "only-children": "true", "every": "true"}
     request = Request(API + "watch?" + urlencode(parameters), headers=headers)
     with urlopen(request, timeout=45) as stream:
         for line in stream:
             if not line.endswith(b"\n"):
-                return  # The stream broke within a line.
+                return False  # The stream broke within a line.
+            if line == b"retry: 100\n":
+                return True
             if line.startswith(b"data:"):
                 for child in json.loads(line[5:]).get("children", []):
                     reconcile(child)
             elif line.startswith(b"id:") and b"-" in line:
                 # The ID with the cluster's identity follows its event.
                 headers["Last-Event-ID"] = line[3:].strip()
+    return False
 
 
 def main():
     headers = {"Accept": "text/event-stream"}
     while True:
         try:
-            follow(headers)
+            if follow(headers):
+                continue
         except (OSError, http.client.HTTPException) as error:
+            forbidden = isinstance(error, HTTPError) and error.code == 403
+            # Replaying changes needs the permission "history". Without it, start from the present.
+            if forbidden and headers.pop("Last-Event-ID", None):
+                continue
             print("reconnecting:", error, flush=True)
-            if isinstance(error, HTTPError) and error.code == 403:
-                # Replaying changes needs the permission "history". Without it, start from the present.
-                headers.pop("Last-Event-ID", None)
         time.sleep(random.uniform(0.5, 1.5))
 
 
