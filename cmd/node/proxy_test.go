@@ -166,6 +166,32 @@ func TestCommandsAndFeedsWorkBehindNginx(t *testing.T) {
 	}
 }
 
+func TestNodeWithoutAPolicyRefusesCallersBehindNginx(t *testing.T) {
+	manual, err := os.ReadFile("../../docs/http-api.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, block, _ := strings.Cut(string(manual), "```nginx\nlocation / {\n    proxy_pass http://127.0.0.1:8001;")
+	settings, _, _ := strings.Cut(block, "}")
+	if !strings.Contains(settings, "proxy_set_header X-Forwarded-For ") {
+		t.Errorf("the manual's block sends no forwarding header: %s", settings)
+	}
+	if *nginxProgram == "" {
+		return
+	}
+	p := openProxied(t, func(next http.Handler) string { return startNginx(t, serveForTest(t, next), settings) })
+	p.checkCommands()
+	local := serveForTest(t, web.Handler(p.node.Node, web.Config{Authorize: policy.Local}))
+	p.send("GET", local+"/v1/backup", "", 200)
+	p.api = startNginx(t, local, settings)
+	p.send("GET", p.api+"/v1/backup", "", 401)
+	p.send("GET", p.api+"/readyz", "", 200)
+	got := p.run("", "get", "users")
+	if got.Code == cli.ExitOK || !strings.Contains(got.Stderr, "--insecure-anonymous") {
+		t.Errorf("the CLI: %+v", got)
+	}
+}
+
 // With a path in proxy_pass, nginx decodes and normalizes the path of each URL.
 func TestKeysStayLiteralBehindNginx(t *testing.T) {
 	if *nginxProgram == "" {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -20,23 +21,46 @@ import (
 
 const sumPrefix = "sha256:"
 
-var errNoText = errors.New("expected a non-empty string")
+var (
+	errNoText        = errors.New("expected a non-empty string")
+	errNoCredentials = errors.New(`expected "token", "certificate" or both to identify the caller`)
+)
+
+// onlyComments matches a text whose lines are blank, comments or the markers of a YAML document.
+var onlyComments = regexp.MustCompile(`^(?:\s|(?:#|//)[^\r\n]*(?:[\r\n]|$)|(?:---|\.\.\.)(?:\s|$))*$`)
 
 // rights lists the permissions that a policy can grant.
 var rights = []web.Right{web.Read, web.Write, web.Declare, web.Admin, web.Metrics, web.History}
 
 // Parse parses a policy in the format shown in the package documentation: JSON if it
 // begins with a brace, and YAML otherwise. content is UTF-8, or UTF-16 with
-// a byte order mark.
+// a byte order mark. A text with only comments has no callers. A caller, a credential or a grant
+// without a value, as YAML has it when the value is commented out, permits nothing.
 //
 // Parse rejects unknown or duplicate fields, callers without credentials, and callers
 // that share a token or certificate name. An error gives the line and the field,
 // and never includes the value of a "token" field.
-func Parse(content []byte) (*Policy, error) { return parseFile("", content) }
+func Parse(content []byte) (*Policy, error) {
+	p, err := parseFile("", content)
+	if err == nil && p.unidentified != nil {
+		return nil, p.unidentified
+	}
+	return p, err
+}
 
-// parseFile is like Parse, but lets the extension of the file name select the format.
+// isEmpty reports whether content has only white space.
+func isEmpty(content []byte) bool {
+	text, err := textfile.Decode(content)
+	return err == nil && len(bytes.TrimSpace(text)) == 0
+}
+
+// parseFile is like Parse, but lets the extension of the file name select the format, and accepts callers
+// without credentials.
 func parseFile(name string, content []byte) (*Policy, error) {
 	text, err := textfile.Decode(content)
+	if err == nil && !isEmpty(text) && onlyComments.Match(text) {
+		return new(Policy), nil
+	}
 	if err == nil && yamljson.IsYAML(name, text) {
 		text, err = yamljson.Convert(text, yamljson.AsText)
 		// A token file parses as one YAML string, which the error would quote.
@@ -52,33 +76,39 @@ func parseFile(name string, content []byte) (*Policy, error) {
 
 func parseJSON(text []byte) (*Policy, error) {
 	var offset int64 // of the last error that the JSON reader found
-	r := reader{strictjson.NewReader(text, func(at int64, err error) error { offset = at; return err })}
+	r := reader{strictjson.NewReader(text, func(at int64, err error) error { offset = at; return err }), text}
+	locate := func(err error) error {
+		located := textfile.JSONErrorAt(text, int(max(offset, r.Offset())), err)
+		if json.Valid(text) {
+			located.Column = 0 // the error names the field, and the reader is already past it
+		}
+		return located
+	}
 	p := &Policy{byToken: map[Sum]*policyEntry{}, byCertificate: map[string]*policyEntry{}}
 	err := r.object(func(name string) error {
 		c := &policyEntry{name: name}
+		if r.skipNull() {
+			return nil
+		}
 		if err := r.caller(c); err != nil {
 			return err
+		}
+		if c.tokens == nil && c.certificate == "" && p.unidentified == nil {
+			p.unidentified = locate(fmt.Errorf("%q: %w", name, errNoCredentials))
 		}
 		return p.add(c)
 	})
 	if err == nil {
 		err = r.End("policy object")
 	}
-	if err == nil {
-		return p, nil
+	if err != nil {
+		return nil, locate(err)
 	}
-	located := textfile.JSONErrorAt(text, int(max(offset, r.Offset())), err)
-	if json.Valid(text) {
-		located.Column = 0 // the error names the field, and the reader is already past it
-	}
-	return nil, located
+	return p, nil
 }
 
-// add adds a caller, unless it has no credentials or shares one with another caller.
+// add adds a caller, unless it shares a credential with another caller.
 func (p *Policy) add(c *policyEntry) error {
-	if c.tokens == nil && c.certificate == "" {
-		return errors.New(`expected "token", "certificate" or both to identify the caller`)
-	}
 	other := p.byCertificate[c.certificate]
 	for _, sum := range c.tokens {
 		other = cmp.Or(other, p.byToken[sum])
@@ -100,7 +130,20 @@ func (p *Policy) add(c *policyEntry) error {
 }
 
 // reader parses JSON token by token, so that errors can report their position.
-type reader struct{ strictjson.Reader }
+type reader struct {
+	strictjson.Reader
+	source []byte
+}
+
+// skipNull consumes the value of the current member if it is null, and reports whether it has. An error for null would keep
+// the previous policy in effect, and with it whatever was just commented out.
+func (r reader) skipNull() bool {
+	if !bytes.HasPrefix(bytes.TrimLeft(r.source[r.Offset():], ": \t\r\n"), []byte("null")) {
+		return false
+	}
+	_, err := r.Token()
+	return err == nil
+}
 
 // object is like Object, but prefixes any error from member with the member's name.
 func (r reader) object(member func(name string) error) error {
@@ -119,8 +162,13 @@ func (r reader) caller(c *policyEntry) error {
 		case "token":
 			c.tokens, err = oneOrList(r, parseSum)
 		case "certificate":
-			c.certificate, err = r.text()
+			if !r.skipNull() {
+				c.certificate, err = r.text()
+			}
 		case "may":
+			if r.skipNull() {
+				return nil
+			}
 			err = r.object(func(path string) error {
 				made, err := r.grants(path)
 				c.grants = append(c.grants, made...)
@@ -168,6 +216,10 @@ func parseGrant(path tree.Path, value json.Token) (grant, error) {
 // oneOrList reads a value or a list of values. The list may be empty, because an error would keep the
 // previous policy in effect, and with it the token or permission that was just removed. The result is not nil then.
 func oneOrList[T any](r reader, parse func(json.Token) (T, error)) ([]T, error) {
+	values := []T{}
+	if r.skipNull() {
+		return values, nil
+	}
 	token, err := r.Token()
 	if err != nil {
 		return nil, err
@@ -176,11 +228,13 @@ func oneOrList[T any](r reader, parse func(json.Token) (T, error)) ([]T, error) 
 		value, err := parse(token)
 		return []T{value}, err
 	}
-	values := []T{}
 	for {
 		token, err = r.Token()
 		if err != nil || token == json.Delim(']') {
 			return values, err
+		}
+		if token == nil {
+			continue
 		}
 		value, err := parse(token)
 		if err != nil {

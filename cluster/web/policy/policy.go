@@ -29,6 +29,8 @@ type Policy struct {
 	// on hashes, which are no secret.
 	byToken       map[Sum]*policyEntry
 	byCertificate map[string]*policyEntry
+	// unidentified is the error for the first caller without credentials, or nil. Only a reload accepts such a policy.
+	unidentified error
 }
 
 // policyEntry describes one caller.
@@ -147,12 +149,21 @@ func Everyone(*http.Request) (web.Rights, error) { return allowAll, nil }
 
 // Local grants full access to a request that comes from a loopback address or through a Unix socket,
 // and whose Host header is "localhost" or an IP address. The second condition stops DNS rebinding attacks
-// by web pages. For other requests, Local returns an error that wraps [web.ErrUnauthenticated].
+// by web pages. A request with the header Forwarded, X-Forwarded-For or X-Real-IP comes from a proxy, and is not
+// local. For other requests, Local returns an error that wraps [web.ErrUnauthenticated].
 //
-// A proxy on the same machine is a local peer, whoever its own callers are.
+// Behind a proxy, use [OpenFile], or [Everyone] if the proxy admits only trusted callers. A proxy on the same machine
+// that sends none of these headers looks like a local caller, whoever its own callers are.
 func Local(r *http.Request) (web.Rights, error) {
 	if !isLocalPeer(r) {
 		return nil, fmt.Errorf("%w: unauthenticated access is allowed only from this machine, not from %.60q", web.ErrUnauthenticated, r.RemoteAddr)
+	}
+	for _, name := range forwardingHeaders {
+		if len(r.Header.Values(name)) > 0 {
+			return nil, fmt.Errorf("%w: unauthenticated access is allowed only from this machine, but the header %s shows a proxy; "+
+				"identify its callers with --policy (policy.OpenFile in Go), or use --insecure-anonymous (policy.Everyone) if the proxy admits only trusted callers",
+				web.ErrUnauthenticated, name)
+		}
 	}
 	host := (&url.URL{Host: r.Host}).Hostname()
 	_, err := netip.ParseAddr(host)
@@ -162,6 +173,10 @@ func Local(r *http.Request) (web.Rights, error) {
 	}
 	return allowAll, nil
 }
+
+// forwardingHeaders are those in which a proxy names its client. Their values prove nothing: the client may have
+// chosen them, and a second proxy reports the first as a local client.
+var forwardingHeaders = [...]string{"Forwarded", "X-Forwarded-For", "X-Real-IP"}
 
 func isLocalPeer(r *http.Request) bool {
 	_, unix := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)

@@ -121,7 +121,6 @@ func TestParseRejectsWithTheLine(t *testing.T) {
 		{"", "line 1, column 1: unexpected EOF"},
 		{"a:\n  certificate: 007\n  may:\n    u: read\n    v: raed\n", `line 5: "a": "may": "v": unknown permission`},
 		{"a:\n  token: " + token, `line 2: "a": "token": expected sha256:`},
-		{"# a: {}", "the YAML document is empty"},
 		{token, "line 1: expected an object"},
 		{"[]", "line 1: expected an object, got ["},
 		{"{\n\"a\": 1}", `line 2: "a": expected an object, got 1`},
@@ -259,6 +258,23 @@ func TestLocalRefusesRemotePeers(t *testing.T) {
 	_, err := policy.Local(r)
 	if err != nil {
 		t.Errorf("through a Unix socket: %v", err)
+	}
+}
+
+func TestLocalRefusesForwardedRequests(t *testing.T) {
+	socket := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.UnixAddr{Net: "unix", Name: "api.sock"})
+	for _, ctx := range []context.Context{t.Context(), socket} {
+		for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Real-IP"} {
+			for _, value := range []string{"192.0.2.1", "127.0.0.1", ""} {
+				r := httptest.NewRequestWithContext(ctx, "GET", "http://localhost/v1/backup", nil)
+				r.RemoteAddr = "127.0.0.1:50000"
+				r.Header.Set(name, value)
+				_, err := policy.Local(r)
+				if !errors.Is(err, web.ErrUnauthenticated) || !strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), "policy.Everyone") {
+					t.Errorf("%s: %s: %v", name, value, err)
+				}
+			}
+		}
 	}
 }
 
