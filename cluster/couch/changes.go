@@ -171,8 +171,10 @@ func (f *feed) line(found document) ([]byte, error) {
 		Seq: f.sequences.format(found.position()), ID: found.id, Deleted: found.deleted(),
 		Changes: []listed{{Rev: found.history.revision()}},
 	}
-	if f.options.allLeaves && len(found.closed.ids) > 0 {
-		row.Changes = append(row.Changes, listed{Rev: found.closed.revision()})
+	if f.options.allLeaves {
+		for _, closed := range found.closed {
+			row.Changes = append(row.Changes, listed{Rev: closed.revision()})
+		}
 	}
 	if f.options.includeDocs {
 		var err error
@@ -379,7 +381,7 @@ func (f *feed) advance(ctx context.Context, revision uint64) error {
 	}
 	var uncopied []string
 	for _, found := range changed {
-		if found.item.Exists() && found.copy.isOutdated(found.item, found.stored) {
+		if found.needsCopy() {
 			uncopied = append(uncopied, found.id)
 		}
 	}

@@ -15,7 +15,10 @@
 // conflicting revisions are not supported.
 //
 // Without [Config.Authorize], every request gets status 401.
-// http.Server.Shutdown waits for open changes feeds, so close the node first.
+//
+// http.Server.Shutdown waits for open changes feeds. Give this handler's requests a
+// context of their own, and cancel it when the shutdown begins. Close the node after
+// the server.
 //
 // See docs/couchdb.md for the endpoints, the data mapping and the differences from
 // CouchDB.
@@ -35,6 +38,10 @@
 //   - In a replicated database, a restore, revert or import does not put other content under a revision
 //     that devices hold, and an unchanged document keeps its revision. Test:
 //     TestDeviceReceivesAServicesChangeThatIsWrittenAgain.
+//   - In any database, a _rev that a client's write returned and a service's change made stale stays
+//     stale after a restore, revert or import. Test: TestStaleRevisionGetsAConflictAfterARestoreWithoutAFeed.
+//   - A device cannot bring back a revision that the cluster has deleted, unless it has missed more than
+//     100 revisions, or a restore has undone the deletion. Test: TestDevicesAgreeWithTheClusterAfterAnyWrites.
 //   - A document that cannot be stored does not stop a replication. Test:
 //     TestReplicatorSkipsWhatCannotBeStored.
 //   - A request that has waited is authorized again. Test:

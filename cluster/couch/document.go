@@ -2,7 +2,6 @@ package couch
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"iter"
 	"slices"
@@ -23,7 +22,7 @@ const (
 	// containerMark keeps an emptied container from being read as the content of a document; see
 	// isDocument. It contains a dot, so no ID can name it.
 	containerMark = "_.container"
-	// tombstones holds the histories of deleted documents, and of closed branches, by ID.
+	// tombstones holds the history of each document's latest deletion, by ID. It stays if the document continues on another branch.
 	tombstones = "_deleted"
 	// keptFields is the child of tombstones that holds, by ID, the fields that a client left in a deletion
 	// for replication filters, and the deletion's revision.
@@ -39,9 +38,11 @@ type database struct {
 	reserve func(bytes int64)
 	// access authorizes the request's writes to documents.
 	access *writeAccess
-	name   string
-	path   tree.Path
-	// atLimit makes deletions write only the tombstone. They keep no fields, and do not update the copy of the history.
+	// verified is shared by all requests.
+	verified *verifiedSet
+	name     string
+	path     tree.Path
+	// atLimit makes deletions write only the tombstone. They keep no fields, and update neither the copy of the history nor the closed branches.
 	atLimit bool
 	// allOrNothing makes a batch of updates fail as a whole at a quota, instead of being tried in parts.
 	allOrNothing bool
@@ -102,9 +103,11 @@ type document struct {
 	id string
 	// history is empty if the document never existed.
 	history history
-	// closed is a deletion on another branch than history, or empty. Replicators copy it, so that devices
-	// that still have that branch do not keep it as a conflict.
-	closed history
+	// closed has the deletions on other branches than history; see branches.go. Replicators copy them, so that devices
+	// that still have such a branch do not keep it.
+	closed branches
+	// buried is the history in the tombstone, or empty.
+	buried history
 	// item is the document's item. It does not exist if the document is deleted.
 	item tree.Item
 	// kept is the item in keptFields, if it belongs to the tombstone's revision. An older release does not update it.
@@ -155,7 +158,7 @@ func (d database) isContent(t *tree.Tree, id string) bool {
 func (d database) get(t *tree.Tree, id string) document {
 	item, tombstone := d.lookup(t, id)
 	was, _ := parseHistory(tombstone.Value().Str())
-	found := document{id: id, item: item, history: was, copy: d.copyOf(t, id, tombstone), changed: item.Newest()}
+	found := document{id: id, item: item, history: was, buried: was, copy: d.copyOf(t, id, tombstone), changed: item.Newest()}
 	if tombstone.Exists() {
 		kept, _ := t.Get(d.kept(id))
 		if rev, _ := kept.Child(revMember); rev.Value().Str() == was.revision() {
@@ -166,8 +169,9 @@ func (d database) get(t *tree.Tree, id string) document {
 		found.recorded, found.changed = tombstone.Exists(), tombstone.Newest()
 		// The tombstone that a feed is yet to write must already keep a device from pushing the document back.
 		if len(found.copy.history.ids) > 0 {
-			found.history, found.recorded, found.kept = found.copy.deletion(), false, tree.Item{}
+			found.history, found.recorded = found.copy.deletion(), false
 		}
+		found.closed = found.copy.closed.with(was).apartFrom(found.history)
 		return found
 	}
 	found.stored = storedHistory(item, was, found.copy)
@@ -175,14 +179,12 @@ func (d database) get(t *tree.Tree, id string) document {
 	switch {
 	case len(found.stored.ids) > 0:
 		rev, _ := item.Child(revMember)
-		edited = rev.Modified() != item.Newest() || d.contradictsCopy(found)
+		edited = rev.Modified() != item.Newest() || d.contradictsHistory(found)
 		found.history, found.recorded = found.stored, !edited
 	case found.copy.isReplicable(): // the whole document has been overwritten or reverted
 		found.history, edited = found.copy.history, found.copy.sum != d.sumOf(found)
 	}
-	if !found.history.has(was) {
-		found.closed = was
-	}
+	found.closed = found.copy.closed.with(was).apartFrom(found.history)
 	if edited {
 		d.reserve(found.memory())
 		found.history = found.history.next(found.content(), false)
@@ -190,12 +192,12 @@ func (d database) get(t *tree.Tree, id string) document {
 	return found
 }
 
-// storedHistory returns the history in a document's item. It is empty if there is none, or if devices would ignore it
-// in favor of the tombstone's or the copy's, as after a revert.
+// storedHistory returns the history in a document's item. It is empty if there is none, or if it would not replace
+// what devices hold, as after a revert: it has been deleted, or does not descend from the copy.
 func storedHistory(item tree.Item, buried history, c historyCopy) history {
 	rev, _ := item.Child(revMember)
 	stored, err := parseHistory(rev.Value().Str())
-	if err != nil || buried.has(stored) || c.isReplicable() && c.history.beats(stored) {
+	if err != nil || buried.has(stored) || c.closed.has(stored) || c.isReplicable() && stored.lacks(c.history) {
 		return history{}
 	}
 	return stored
@@ -203,13 +205,25 @@ func storedHistory(item tree.Item, buried history, c historyCopy) history {
 
 // leaves returns the revisions of the document that have no descendant, the current one first.
 func (d document) leaves() []document {
-	switch {
-	case len(d.history.ids) == 0:
+	if len(d.history.ids) == 0 {
 		return nil
-	case len(d.closed.ids) == 0:
-		return []document{d}
 	}
-	return []document{d, {id: d.id, history: d.closed, kept: d.kept}}
+	leaves := []document{d}
+	for _, h := range d.closed {
+		leaves = append(leaves, document{id: d.id, history: h, buried: d.buried, kept: d.kept})
+	}
+	return leaves
+}
+
+// knows reports whether h's newest revision is on any branch of the document.
+func (d document) knows(h history) bool { return d.history.has(h) || d.closed.has(h) }
+
+// source returns the item that has the document's fields. A deletion has some only while it is in the tombstone.
+func (d document) source() tree.Item {
+	if d.item.Exists() || !d.buried.has(d.history) {
+		return d.item
+	}
+	return d.kept
 }
 
 // isDocument reports whether item is a document, as opposed to a leaf or a container of documents.
@@ -260,7 +274,7 @@ func isVacant(item tree.Item) bool {
 // fields yields the document's fields, except those that CouchDB reserves.
 func (d document) fields() iter.Seq2[string, tree.Item] {
 	return func(yield func(string, tree.Item) bool) {
-		for key, member := range cmp.Or(d.item, d.kept).Children() {
+		for key, member := range d.source().Children() {
 			if !strings.HasPrefix(key, "_") && !yield(key, member) {
 				return
 			}
@@ -280,7 +294,7 @@ func (d document) content() tree.Value {
 // memory returns what it takes to build the document's content and its JSON. The text is copied as it
 // grows and again into its row.
 func (d document) memory() int64 {
-	item := cmp.Or(d.item, d.kept)
+	item := d.source()
 	return item.UnpackedMemory() + 4*int64(item.Bytes())
 }
 

@@ -96,7 +96,7 @@ func Handler(node Backend, cfg Config) http.Handler {
 	return &handler{
 		node: node, cfg: cfg, catchUp: permit.ReadFor(cfg.Authorize, node), gate: intake.NewGate(node),
 		feeds:      make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds)),
-		writeTurns: newTurns(), backlogTurns: newTurns(),
+		writeTurns: newTurns(), backlogTurns: newTurns(), verified: newVerifiedSet(),
 	}
 }
 
@@ -110,8 +110,9 @@ type handler struct {
 	// gate charges the requests to the node's memory account.
 	gate *intake.Gate
 	// indexes serves listings and document counts.
-	indexes indexCache
-	times   timeCache
+	indexes  indexCache
+	times    timeCache
+	verified *verifiedSet
 	// writeTurns orders the single writes of feeds. backlogTurns lets one new feed make all the writes that are
 	// overdue, while open feeds write in between.
 	writeTurns, backlogTurns turns
@@ -292,7 +293,11 @@ func (h *handler) locate(c *call) (resource, error) {
 	if segments[0] == "" {
 		return server, nil
 	}
-	c.db = database{name: segments[0], path: h.cfg.Root.Child(segments[0]), reserve: c.reserve}
+	err := checkSupported(segments)
+	if err != nil {
+		return nil, err
+	}
+	c.db = database{name: segments[0], path: h.cfg.Root.Child(segments[0]), reserve: c.reserve, verified: h.verified}
 	if err := c.db.path.Validate(); err != nil || strings.HasPrefix(c.db.name, "_") {
 		return nil, badRequest("Name: %.60q is not a valid database name.", c.db.name)
 	}
@@ -395,6 +400,10 @@ var (
 
 func badRequest(format string, args ...any) error {
 	return &couchError{http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...)}
+}
+
+func notFound(format string, args ...any) error {
+	return &couchError{http.StatusNotFound, "not_found", fmt.Sprintf(format, args...)}
 }
 
 func forbidden(format string, args ...any) error {

@@ -24,15 +24,17 @@ type index struct {
 	unsettled *sorted
 }
 
-// unsettledIDs returns the unsettled documents that exist, or those that do not.
-func (x index) unsettledIDs(existing bool) (ids []string) {
+// backlog returns the unsettled documents of x: those that need a tombstone, and those that only need a copy.
+func (d database) backlog(x index) (gone, uncopied []string) {
 	for n := range x.unsettled.len() {
 		p := x.unsettled.at(n)
-		if x.byID.has(p) == existing {
-			ids = append(ids, p.id)
+		if x.byID.has(p) || d.get(x.tree, p.id).recorded {
+			uncopied = append(uncopied, p.id)
+		} else {
+			gone = append(gone, p.id)
 		}
 	}
-	return ids
+	return gone, uncopied
 }
 
 // entry returns the position of a document, whether it has one, and whether the document exists.

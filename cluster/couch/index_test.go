@@ -148,3 +148,20 @@ func TestListingDoesNotHashUnchangedDocuments(t *testing.T) {
 	s.expect("GET /db/_changes", "200")
 	check("an import and a feed")
 }
+
+func TestListingWithoutCopiesHashesEachDocumentOnce(t *testing.T) {
+	s, hashes := newTreeServer(t), 0
+	db := database{name: "db", path: tree.Path{"db"}, reserve: func(int64) { hashes++ }, verified: newVerifiedSet()}
+	const documents = 1000
+	written := fetch[[]writeResult](s, `POST /db/_bulk_docs {"docs":[`+strings.Repeat("{},", documents-1)+"{}]}")
+	for range 3 {
+		for _, doc := range written {
+			if got := db.get(s.tree, doc.ID).history.revision(); got != doc.Rev {
+				t.Fatalf("%s was read as %s", doc.Rev, got)
+			}
+		}
+	}
+	if hashes != documents {
+		t.Errorf("%d documents were hashed %d times", documents, hashes)
+	}
+}

@@ -20,9 +20,8 @@ import (
 // that is replicated or followed therefore has a copy of each history, which outlives the document. The next feed turns a copy
 // without a document into a tombstone. That is a new change, so it reaches every client, however late it is written.
 //
-// A copy also records what devices may hold. A restore, revert, import or move writes a document's history and content
-// in one revision, as this package does, so the item does not show whether they belong together. The checksum in the copy
-// does. Such a write can also bring back an earlier history, which devices would ignore. The document then continues the copy's.
+// A copy also records what devices may hold, deletions included. A restore, revert, import or move can bring back an earlier
+// history, which devices would ignore. The document then continues the copy's. verify.go explains the copy's checksum.
 //
 // The copies are stored beside the database, so that they neither advance its sequence nor appear in a service's data.
 // A copy is an object with one child. cluster.Create generates the child's key, which begins with the revision of that write.
@@ -68,6 +67,10 @@ func (d database) beside(t *tree.Tree, path tree.Path) tree.Item {
 // historyCopy is the copy of one document's history.
 type historyCopy struct {
 	item tree.Item
+	// text is the copy as it is stored, even if a tombstone has superseded it.
+	text string
+	// closed has the document's stored branches.
+	closed branches
 	// history is empty if there is no copy, or if a tombstone has superseded it.
 	history history
 	derived bool
@@ -116,13 +119,6 @@ func (d database) sumOf(found document) string {
 	return contentSum(found.item.Value())
 }
 
-// contradictsCopy reports whether the copy shows that a document's content is not that of its stored history.
-// It does not detect a change after the history was last written.
-func (d database) contradictsCopy(found document) bool {
-	c := found.copy
-	return c.has(found.stored) && (c.sum == "" || !c.covers(found.item) && c.sum != d.sumOf(found))
-}
-
 // copyText returns the copy of a history whose content has the given checksum.
 func copyText(h history, sum string) string { return h.String() + " " + sum }
 
@@ -130,16 +126,18 @@ func copyText(h history, sum string) string { return h.String() + " " + sum }
 // that overwrites the whole database removes the tombstones too.
 func (d database) copyOf(t *tree.Tree, id string, tombstone tree.Item) historyCopy {
 	c := historyCopy{item: d.beside(t, d.copyAt(id))}
-	if !c.item.Exists() {
-		return c
+	if !c.item.Exists() || id == closedKey {
+		return historyCopy{}
 	}
 	text, written := d.readCopy(t, c.item)
+	c.text, c.closed = text, d.storedBranches(t, id)
 	text, derived := strings.CutPrefix(text, derivedMark)
 	text, sum, _ := strings.Cut(text, " ")
 	copied, _ := parseHistory(text)
 	buried, _ := parseHistory(tombstone.Value().Str())
-	// A later tombstone supersedes the copy, unless it is an ancestor that a revert has brought back.
-	if !buried.has(copied) && (tombstone.Newest() <= c.item.Newest() || copied.has(buried)) {
+	// A tombstone supersedes the copy of its ancestor. A derived copy does not follow a service's changes, so any later
+	// tombstone supersedes it, unless that is an ancestor which a revert has brought back.
+	if !buried.has(copied) && (!derived || tombstone.Newest() <= c.item.Newest() || copied.has(buried)) {
 		c.history, c.derived, c.sum, c.written = copied, derived, sum, written
 	}
 	return c
@@ -160,18 +158,29 @@ func (d database) readCopy(t *tree.Tree, item tree.Item) (text string, written u
 	return text, written
 }
 
-// isOutdated reports whether the copy must be written for a document with the given item and storedHistory.
+// isOutdated reports whether the copy must be written for a document with the given item, storedHistory and tombstone.
 // A derived history is copied only once, so that a service's changes cause no further writes.
-func (c historyCopy) isOutdated(item tree.Item, stored history) bool {
+func (c historyCopy) isOutdated(item tree.Item, stored, buried history) bool {
 	if len(stored.ids) == 0 {
 		return len(c.history.ids) == 0
 	}
-	return !c.has(stored) || !c.covers(item)
+	lacksBranch := len(buried.ids) > 0 && !stored.has(buried) && !c.closed.has(buried)
+	return !c.has(stored) || !c.covers(item) || lacksBranch
 }
 
-// newCopy returns the text to store as the copy of an existing document's history.
+// needsCopy reports whether the copy lacks the history in the document's item or tombstone.
+func (d document) needsCopy() bool {
+	if d.item.Exists() {
+		return d.copy.isOutdated(d.item, d.stored, d.buried)
+	}
+	return d.recorded && d.deleted() && d.copy.text != copyText(d.history, deletionSum)
+}
+
+// newCopy returns the text to store as the copy of a document's history.
 func (d database) newCopy(found document) string {
 	switch {
+	case found.deleted():
+		return copyText(found.history, deletionSum)
 	case len(found.stored.ids) == 0:
 		return derivedMark + found.history.String()
 	case !found.recorded:
@@ -184,7 +193,8 @@ func (d database) newCopy(found document) string {
 func (d database) isUnsettled(t *tree.Tree, id string) bool {
 	item, tombstone := d.lookup(t, id)
 	if !item.Exists() {
-		return len(d.copyOf(t, id, tombstone).history.ids) > 0 && d.checkID(id) == nil && !d.isContent(t, id)
+		found := d.get(t, id)
+		return found.needsCopy() || found.deleted() && !found.recorded && d.checkID(id) == nil && !d.isContent(t, id)
 	}
 	rev, _ := item.Child(revMember)
 	text, written := d.readCopy(t, d.beside(t, d.copyAt(id)))
@@ -194,13 +204,17 @@ func (d database) isUnsettled(t *tree.Tree, id string) bool {
 	}
 	buried, _ := parseHistory(tombstone.Value().Str())
 	copied := d.copyOf(t, id, tombstone)
-	return copied.isOutdated(item, storedHistory(item, buried, copied))
+	return copied.isOutdated(item, storedHistory(item, buried, copied), buried)
 }
 
-// storeCopy returns the operations that store text as the copy of a document's history.
-func (d database) storeCopy(id, text string) []cluster.Op {
-	at := d.copyAt(id)
-	return []cluster.Op{cluster.Delete(at), cluster.Create(at, text)}
+// storeCopy returns the operations that store text as the copy of a document whose history becomes h, and its closed branches.
+func (d database) storeCopy(found document, text string, h history) []cluster.Op {
+	at, closed := d.copyAt(found.id), found.closedAfter(h)
+	operations := []cluster.Op{cluster.Delete(at), cluster.Create(at, text)}
+	if !closed.equal(found.copy.closed) {
+		operations = append(operations, d.storeBranches(found.id, closed)...)
+	}
+	return operations
 }
 
 // settle returns the update that copies a document's history or, if the document has been deleted outside this package,
@@ -208,21 +222,19 @@ func (d database) storeCopy(id, text string) []cluster.Op {
 func (d database) settle(seen *tree.Tree, id string) update {
 	root, _ := seen.Get(d.path)
 	return update{id: id, size: historyBytes, within: root.Created(), decide: func(found document) (nextState, error) {
-		if found.item.Exists() {
-			if !found.copy.isOutdated(found.item, found.stored) {
-				return nextState{}, nil
+		if !found.item.Exists() {
+			last, was := found.copy.history, d.get(seen, id)
+			if was.item.Exists() && found.changed <= seen.Revision() && (len(last.ids) == 0 || was.history.has(last)) {
+				return nextState{history: was.history.next(tree.Value{}, true), effect: deleted}, nil
 			}
+			if len(last.ids) > 0 {
+				return nextState{history: found.copy.deletion(), effect: deleted}, nil
+			}
+		}
+		if found.needsCopy() {
 			return nextState{effect: copied, copy: d.newCopy(found)}, nil
 		}
-		last := found.copy.history
-		was := d.get(seen, id)
-		if was.item.Exists() && found.changed <= seen.Revision() && (len(last.ids) == 0 || was.history.has(last)) {
-			return nextState{history: was.history.next(tree.Value{}, true), effect: deleted}, nil
-		}
-		if len(last.ids) == 0 {
-			return nextState{}, nil
-		}
-		return nextState{history: found.copy.deletion(), effect: deleted}, nil
+		return nextState{}, nil
 	}}
 }
 
@@ -301,12 +313,13 @@ func (h *handler) settledIndex(c *call, t *tree.Tree) (index, error) {
 	}
 	defer end()
 	x = h.latestIndex(c, x)
-	gone := x.unsettledIDs(false)
+	gone, uncopied := c.db.backlog(x)
 	if len(gone) > 0 {
 		_ = h.settleAll(c.ctx, c.db, x.tree, gone)
 		x = h.latestIndex(c, x)
+		_, uncopied = c.db.backlog(x)
 	}
-	_ = h.settleAll(c.ctx, c.db, x.tree, x.unsettledIDs(true))
+	_ = h.settleAll(c.ctx, c.db, x.tree, uncopied)
 	return x, nil
 }
 

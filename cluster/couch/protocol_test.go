@@ -253,18 +253,17 @@ func TestReplicatorSkipsWhatCannotBeStored(t *testing.T) {
 }
 
 func TestResolutionHoldsInAnyOrder(t *testing.T) {
-	const gone = `"_deleted":true`
 	for _, test := range []struct {
 		name    string
 		earlier []string
 		batch   [2]string
 		want    string
 	}{
-		{"own branch with a higher ID", nil, [2]string{leaf("3-z,d,a", `"by":"device"`), leaf("3-x,c,a", gone)}, "3-z"},
-		{"own branch with a lower generation", nil, [2]string{leaf("2-b,a", `"by":"device"`), leaf("3-x,c,a", gone)}, "2-b"},
+		{"own branch with a higher ID", nil, [2]string{leaf("3-z,d,a", `"by":"device"`), leaf("3-x,c,a", deletedMember)}, "3-z"},
+		{"own branch with a lower generation", nil, [2]string{leaf("2-b,a", `"by":"device"`), leaf("3-x,c,a", deletedMember)}, "2-b"},
 		{"edit pushed first", []string{leaf("3-z,d,a", `"by":"device"`), leaf("5-z,y,z,d,a", `"by":"device"`)},
-			[2]string{leaf("5-z,y,z,d,a", `"by":"device"`), leaf("3-x,c,a", gone)}, "5-z"},
-		{"cluster's branch", nil, [2]string{leaf("3-e,c,a", `"by":"device"`), leaf("3-x,d,a", gone)}, "3-e"},
+			[2]string{leaf("5-z,y,z,d,a", `"by":"device"`), leaf("3-x,c,a", deletedMember)}, "5-z"},
+		{"cluster's branch", nil, [2]string{leaf("3-e,c,a", `"by":"device"`), leaf("3-x,d,a", deletedMember)}, "3-e"},
 		{"cluster's branch beside an open conflict", nil, [2]string{leaf("3-e,c,a", `"by":"device"`), leaf("2-z,a", `"by":"other"`)}, "3-e"},
 	} {
 		for first := range 2 {
@@ -395,5 +394,29 @@ func TestRequestsAsCouchDBDocumentsThem(t *testing.T) {
 		if page := fetch[allDocsPage](s, "POST /db/_all_docs"+request); fmt.Sprint(page.Offset, page.ids()) != want {
 			t.Errorf("%s: offset %d, rows %v, want %s", request, page.Offset, page.ids(), want)
 		}
+	}
+}
+
+func TestUnsupportedEndpointSaysSo(t *testing.T) {
+	s := newTreeServer(t)
+	const badRequest, notFound = `400 {"error":"bad_request","reason":"`, `404 {"error":"not_found","reason":"`
+	for request, want := range map[string]string{
+		"POST /_session {}":                 badRequest + "The endpoint _session is not supported.",
+		"GET /_all_dbs":                     badRequest + "The endpoint _all_dbs is not supported.",
+		"GET /_node/_local/_config":         badRequest + "The endpoint _node is not supported.",
+		"POST /db/_find {}":                 badRequest + "The endpoint _find is not supported.",
+		"GET /db/_index":                    badRequest + "The endpoint _index is not supported.",
+		"DELETE /db/_index/ddoc/json/name":  badRequest + "The endpoint _index is not supported.",
+		"PUT /db/_security {}":              badRequest + "The endpoint _security is not supported.",
+		"POST /db/_all_docs/queries {}":     notFound + "The endpoint _all_docs/queries is not supported.",
+		"GET /db/_design/app":               notFound + "Design documents and views are not supported.",
+		"GET /db/_design/app/_view/by-name": notFound + "Design documents and views are not supported.",
+		"PUT /db/a/photo.jpg x":             notFound + "Attachments are not supported.",
+		"GET /db/_local/a/b":                notFound + "No such resource.",
+		"PUT /_mine":                        badRequest + "Name: ",
+		"PUT /db/_mine {}":                  badRequest + "Only reserved document ids",
+		"PUT /db/_local/_find {}":           "201",
+	} {
+		s.expect(request, want)
 	}
 }

@@ -108,7 +108,7 @@ func (h *handler) revsDiff(c *call) error {
 		found := c.db.get(t, id)
 		missing := slices.DeleteFunc(revisions, func(text string) bool {
 			revision, err := parseHistory(text)
-			return err == nil && (found.history.has(revision) || found.closed.has(revision))
+			return err == nil && found.knows(revision)
 		})
 		if len(missing) > 0 {
 			diff[id] = lack{missing}

@@ -49,10 +49,9 @@ func valueAt(node *cluster.Node, path tree.Path) tree.Value {
 	return item.Value()
 }
 
-// Each case writes a document's _rev together with content that a service changed after that revision.
-func TestDeviceReceivesAServicesChangeThatIsWrittenAgain(t *testing.T) {
-	db, x := tree.Path{"db"}, tree.Path{"db", "x"}
-	rewrites := map[string]func(*testing.T, *cluster.Node){
+// rewrites returns the operations that write the _rev of document x of db together with its content.
+func rewrites(db, x tree.Path) map[string]func(*testing.T, *cluster.Node) {
+	return map[string]func(*testing.T, *cluster.Node){
 		"restore": func(t *testing.T, node *cluster.Node) {
 			backup := takeBackup(t, node)
 			applyOps(t, node, cluster.Delete(db))
@@ -77,6 +76,77 @@ func TestDeviceReceivesAServicesChangeThatIsWrittenAgain(t *testing.T) {
 			applyOps(t, node, cluster.Insert(x, value), cluster.Delete(away))
 		},
 	}
+}
+
+func TestStaleRevisionGetsAConflictAfterARestoreWithoutAFeed(t *testing.T) {
+	db, x := tree.Path{"db"}, tree.Path{"db", "x"}
+	for name, rewrite := range rewrites(db, x) {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				node, client := c.Node("a"), newPuller(serve(t, c, couch.Config{Authorize: policy.Everyone}))
+				// The client's write keeps a link that it sees as null.
+				applyOps(t, node, cluster.Put(db.Child("kept", "v"), tree.Path{"outside"}))
+				client.play(`GET a/db/kept
+					200 ...
+					PUT a/db/kept?rev=REV {"v":null,"n":1}
+					201 ...
+					PUT a/db/x {"v":1}
+					201 ...
+					GET a/db/x
+					200 {"_id":"x","_rev":"1-#","v":1}`)
+				applyOps(t, node, cluster.Put(x.Child("v"), 2))
+				var before, after struct{ Rows any }
+				client.read("GET a/db/_all_docs", &before)
+				rewrite(t, node)
+				client.read("GET a/db/_all_docs", &after)
+				if fmt.Sprint(after) != fmt.Sprint(before) {
+					t.Errorf("the revisions went from\n%v to\n%v", before, after)
+				}
+				client.play(`PUT a/db/x?rev=REV {"v":3}
+					409 ...
+					DELETE a/db/x?rev=REV
+					409 ...
+					GET a/db/x
+					200 {"_id":"x","_rev":"2-#","v":2}
+					PUT a/db/x?rev=REV {"v":3}
+					201 ...`)
+				if _, exists := node.Tree().Get(tree.Path{"_local"}); exists {
+					t.Error("a database without a feed has got copies")
+				}
+			})
+		})
+	}
+}
+
+func TestDeletionBeforeTheFirstFeedDoesNotDeleteARevertedDocument(t *testing.T) {
+	for name, deletion := range map[string]string{
+		"client": "DELETE a/db/x?rev=1-a",
+		"device": `PUT a/db/x?new_edits=false {"_rev":"2-d,a","_deleted":true}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				node, device := c.Node("a"), newPuller(serve(t, c, couch.Config{Authorize: policy.Everyone}))
+				applyOps(t, node, cluster.Put(tree.Path{"db", "x"}, map[string]any{"_rev": "1-a", "v": 1}))
+				before := node.Tree().Revision()
+				device.call(deletion)
+				device.revs["x"] = "2-d"
+				if name == "client" {
+					clear(device.revs)
+					device.pull("a", "map[]")
+				}
+				revert(t, node, tree.Path{"db"}, before)
+				device.play(`PUT a/db/x?new_edits=false {"_rev":"` + device.revs["x"] + `,a","_deleted":true}
+					201 ...
+					GET a/db/x
+					200 ...`)
+				device.pull("a", "map[x:1]")
+			})
+		})
+	}
+}
+
+func TestDeviceReceivesAServicesChangeThatIsWrittenAgain(t *testing.T) {
+	db, x := tree.Path{"db"}, tree.Path{"db", "x"}
 	writers := map[string]func(c *client, node *cluster.Node, id string){
 		"client": func(c *client, _ *cluster.Node, id string) { c.call("PUT a/db/" + id + ` {"v":1}`) },
 		"device": func(c *client, _ *cluster.Node, id string) {
@@ -87,7 +157,7 @@ func TestDeviceReceivesAServicesChangeThatIsWrittenAgain(t *testing.T) {
 			applyOps(c.t, node, cluster.Put(db.Child(id), map[string]any{"_rev": "1-a", "v": 1}))
 		},
 	}
-	for name, rewrite := range rewrites {
+	for name, rewrite := range rewrites(db, x) {
 		for writer, write := range writers {
 			t.Run(name+"/"+writer, func(t *testing.T) {
 				clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
@@ -199,22 +269,29 @@ func TestRevertToTheSameContentKeepsTheRevision(t *testing.T) {
 
 // The checksum of a write is computed before the tree stores the content.
 func TestWrittenRevisionIsTheCurrentOne(t *testing.T) {
-	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		client := serve(t, c, couch.Config{Authorize: policy.Everyone})
-		client.call(`PUT a/db/x?new_edits=false {"_rev":"1-0123456789abcdef0123456789abcdef"}`)
-		for _, v := range []string{
-			`[]`, `{}`, `[]`, `[1,2]`, `{"0":1,"1":2}`, `[1,2]`, `{"0":1,"1":3}`, `{"0":1,"2":3}`, `[[],{}]`, `[{},[]]`,
-			`1`, `1.0`, `0.0`, `-0.0`, `null`, `{"a":null,"10":1,"9":{}}`, `{"_":"$ref","path":["y"]}`, `{"_":"$ref","path":["z"]}`,
-		} {
-			client.play(`PUT a/db/x?rev=REV {"v":` + v + `}
+	for name, first := range map[string]string{
+		"with a copy":    `PUT a/db/x?new_edits=false {"_rev":"1-0123456789abcdef0123456789abcdef"}`,
+		"without a copy": `PUT a/db/x {}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				client := serve(t, c, couch.Config{Authorize: policy.Everyone})
+				client.call(first)
+				for _, v := range []string{
+					`[]`, `{}`, `[]`, `[1,2]`, `{"0":1,"1":2}`, `[1,2]`, `{"0":1,"1":3}`, `{"0":1,"2":3}`, `[[],{}]`, `[{},[]]`,
+					`1`, `1.0`, `0.0`, `-0.0`, `null`, `{"a":null,"10":1,"9":{}}`, `{"_":"$ref","path":["y"]}`, `{"_":"$ref","path":["z"]}`,
+				} {
+					client.play(`PUT a/db/x?rev=REV {"v":` + v + `}
 				201 ...`)
-			written := client.revisions[len(client.revisions)-1]
-			got := client.call("GET a/db/x")
-			if client.revisions[len(client.revisions)-1] != written {
-				t.Errorf("%s was written as %s, and read as %s", v, written, got)
-			}
-		}
-	})
+					written := client.revisions[len(client.revisions)-1]
+					got := client.call("GET a/db/x")
+					if client.revisions[len(client.revisions)-1] != written {
+						t.Errorf("%s was written as %s, and read as %s", v, written, got)
+					}
+				}
+			})
+		})
+	}
 }
 
 // The import has the revision at which the other cluster wrote the document.
@@ -251,5 +328,16 @@ func TestManyDocumentsWithCopiesAreDeletedAndCreatedAgain(t *testing.T) {
 		}
 		client.play(`GET a/db
 			200 {"compact_running":false,"db_name":"db","doc_count":1024,"doc_del_count":0,...`)
+	})
+}
+
+// A stored revision is checked against its content, so the way to compute its ID must never change.
+func TestRevisionOfAnEditIsFixed(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		client := serve(t, c, couch.Config{Authorize: policy.Everyone})
+		client.call(`PUT a/db/x {"v":{"text":"aa"}}`)
+		if got, want := fmt.Sprint(client.revisions), "[1-282596dfbeae19e978c13cca5ea1ed01]"; got != want {
+			t.Errorf("the revision is %s, want %s", got, want)
+		}
 	})
 }

@@ -87,14 +87,42 @@ func (h history) has(other history) bool {
 	return len(other.ids) > 0 && back >= 0 && back < int64(len(h.ids)) && h.ids[back] == other.ids[0]
 }
 
+// lacks reports whether h is certain not to descend from other. A history that is too short may do so.
+func (h history) lacks(other history) bool {
+	return h.generation-other.generation < int64(len(h.ids)) && !h.has(other)
+}
+
 // usualDocumentBytes is an initial capacity that fits the encoding of a small document.
 const usualDocumentBytes = 256
 
-// next returns the history after a change. The new ID is a hash of the previous revision and the content,
-// so the same change gets the same ID on every node.
+// next returns the history after a deletion or a service's change. The new ID is a hash of the previous revision and
+// the content, so the same change gets the same ID on every node, also in another release.
 func (h history) next(content tree.Value, deleted bool) history {
 	why := strconv.AppendBool(make([]byte, 0, usualDocumentBytes), deleted)
 	return h.extend(h.generation+1, string(tree.AppendValue(why, content)))
+}
+
+// sumMark ends the ID of a revision that was made by edited. It tells such an ID from the hashes of
+// replicators and earlier releases, which cannot be checked. Stored revisions have it, so it must never change.
+const sumMark = "5ea1ed01"
+
+// edited returns the history after a client's edit, given the contentSum of the result. The new ID has the usual 32
+// hexadecimal digits. It is a hash of the previous revision and sum, followed by sumMark.
+func (h history) edited(sum string) history {
+	next := h.extend(h.generation+1, sum)
+	id := next.ids[0]
+	next.ids[0] = id[:len(id)-len(sumMark)] + sumMark
+	return next
+}
+
+// hasSum reports whether matches can check the newest revision. That needs its parent, which a replicator may omit.
+func (h history) hasSum() bool {
+	return (len(h.ids) > 1 || h.generation == 1) && strings.HasSuffix(h.ids[0], sumMark)
+}
+
+// matches reports whether edited has made the newest revision for content with the given contentSum.
+func (h history) matches(sum string) bool {
+	return strings.HasPrefix(h.parent().descendantID(h.generation, sum), strings.TrimSuffix(h.ids[0], sumMark))
 }
 
 // extend returns h extended to the given generation. The IDs of the new revisions, including any that

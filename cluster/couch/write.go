@@ -30,7 +30,7 @@ type update struct {
 
 // nextState is the state that an update gives a document.
 type nextState struct {
-	// history is empty if the document needs no write.
+	// history is empty if the document needs no write, except with contentEdited and copied, which do not use it.
 	history history
 	effect  contentEffect
 	content tree.Value // unused with contentUnchanged
@@ -41,6 +41,7 @@ type contentEffect uint8
 
 const (
 	contentReplaced  contentEffect = iota
+	contentEdited                  // like contentReplaced, with a new revision whose ID depends on the content as it is stored
 	contentUnchanged               // only the history changes
 	deleted
 	copied // only the copy of the history changes
@@ -234,13 +235,13 @@ type planned struct {
 func (d database) planOne(t *tree.Tree, u update) (made planned, revision string, err error) {
 	found := d.get(t, u.id)
 	become, err := u.decide(found)
-	if err != nil || len(become.history.ids) == 0 && become.effect != copied {
+	if err != nil || len(become.history.ids) == 0 && become.effect != copied && become.effect != contentEdited {
 		return planned{}, found.history.revision(), err
 	}
 	at, tombstone := d.at(u.id), d.tombstone(u.id)
 	if become.effect == copied { // a service that keeps changing the document's fields must not prevent this
 		made.If = []cluster.Condition{unchanged(t, d.copyAt(u.id)), unchanged(t, tombstone), unchanged(t, at.Child(revMember))}
-		made.Then, made.storesCopy = d.storeCopy(u.id, become.copy), true
+		made.Then, made.storesCopy = d.storeCopy(found, become.copy, found.history), true
 		return made, found.history.revision(), nil
 	}
 	made.If = []cluster.Condition{unchanged(t, at), unchanged(t, tombstone)}
@@ -248,12 +249,12 @@ func (d database) planOne(t *tree.Tree, u update) (made planned, revision string
 		made.Then = slices.Concat(d.deletion(found, become.history), d.keepFields(t, u.id, become))
 		// A revert can remove the tombstone, and the document must then descend from the deletion.
 		made.If = append(made.If, unchanged(t, d.copyAt(u.id)))
-		if found.copy.item.Exists() && !d.atLimit {
-			made.Then = append(made.Then, d.storeCopy(u.id, copyText(become.history, deletionSum))...)
+		if u.replicates && !d.atLimit {
+			made.Then, made.storesCopy = append(made.Then, d.storeCopy(found, copyText(become.history, deletionSum), become.history)...), true
 		}
 		return made, become.history.revision(), nil
 	}
-	if become.effect == contentReplaced && found.item.Exists() {
+	if become.effect != contentUnchanged && found.item.Exists() {
 		d.reserve(found.memory())
 		become.content, err = d.keepHidden(found, become.content)
 		if err != nil {
@@ -275,16 +276,21 @@ func (d database) planOne(t *tree.Tree, u update) (made planned, revision string
 		// The parent must not become a document meanwhile. The key exists if an ID has it as a segment.
 		made.If = append(made.If, unchanged(t, d.at(parent).Child(revMember)))
 	}
+	var sum string
+	if become.effect == contentUnchanged {
+		sum = d.sumOf(found)
+	} else {
+		sum = contentSum(become.content)
+	}
+	if become.effect == contentEdited {
+		become.history = found.history.edited(sum)
+	}
 	made.Then = []cluster.Op{become.operation(at, occupied)}
 	if u.replicates {
-		sum := contentSum(become.content)
-		if become.effect == contentUnchanged {
-			sum = d.sumOf(found)
-		}
-		made.Then, made.storesCopy = append(made.Then, d.storeCopy(u.id, copyText(become.history, sum))...), true
+		made.Then, made.storesCopy = append(made.Then, d.storeCopy(found, copyText(become.history, sum), become.history)...), true
 	}
-	// A deletion from which the new revision does not descend stays, as the closed branch.
-	if len(found.closed.ids) == 0 && (!found.deleted() || become.history.has(found.history)) {
+	// A tombstone stays while it is on a closed branch, for its kept fields and for a database that is moved without its copies.
+	if !found.closedAfter(become.history).has(found.buried) {
 		_, buried := t.Get(tombstone)
 		if buried {
 			made.Then = append(made.Then, cluster.Delete(tombstone))
@@ -365,8 +371,10 @@ func edit(doc clientDocument) update {
 			return nextState{}, errMissing
 		case given != present && (found.item.Exists() || given != ""):
 			return nextState{}, errConflict
+		case doc.deleted:
+			return doc.toState(found.history.next(doc.content, true)), nil
 		}
-		return doc.toState(found.history.next(doc.content, doc.deleted)), nil
+		return nextState{effect: contentEdited, content: doc.content}, nil
 	}}
 }
 
@@ -384,7 +392,7 @@ func replicated(doc clientDocument) update {
 			return nextState{}, badRequest("Document with new_edits=false has no _rev")
 		case theirs.generation > maxGeneration:
 			return nextState{}, badRequest("Revision %s exceeds the maximum generation, %d", theirs.revision(), int64(maxGeneration))
-		case ours.has(theirs) || found.closed.has(theirs):
+		case found.knows(theirs):
 			return nextState{}, nil
 		case len(ours.ids) == 0 || theirs.has(ours) || found.deleted() && !doc.deleted:
 			return doc.toState(theirs.onto(ours)), nil

@@ -69,6 +69,31 @@ const tests = {
 		}
 	},
 
+	// Of the two devices that still have the old content, one pushes first and the other only pulls.
+	async revival(url) {
+		const [cluster, offline, pusher, puller] = [new PouchDB(url), device(), device(), device()];
+		await cluster.put({ _id: "a", text: "first" });
+		await offline.replicate.from(cluster);
+		await change(cluster, "a", "old");
+		for (const db of [pusher, puller]) await db.replicate.from(cluster);
+		await cluster.remove(await cluster.get("a"));
+		await change(offline, "a", "revived");
+		await offline.replicate.to(cluster);
+		const revived = await cluster.get("a");
+		assert.strictEqual(revived.text, "revived");
+		await cluster.remove(revived);
+		await pusher.replicate.to(cluster);
+		for (const db of [offline, pusher, puller]) await db.replicate.from(cluster);
+		for (const db of [cluster, offline, pusher, puller]) assert.deepStrictEqual(await ids(db), [], db.name);
+	},
+
+	async unsupported(_, name) {
+		const couch = nano(server);
+		await assert.rejects(couch.use(name).find({ selector: {} }), /_find is not supported/);
+		await assert.rejects(couch.use(name).createIndex({ index: { fields: ["a"] } }), /_index is not supported/);
+		await assert.rejects(couch.auth("anna", "secret"), /_session is not supported/);
+	},
+
 	async fallback(url) {
 		let fallbacks = 0;
 		const cluster = new PouchDB(url, {
