@@ -77,6 +77,8 @@ func fieldOf(of *typePlan, text string) (f typedField, err error) {
 			f.fieldPlan = untypedField()
 		case plain && named:
 			f.fieldPlan = p.fields[i]
+		case plain && p.rest != nil && p.fieldFor(key) < 0 && p.formerField(key) == nil:
+			f.fieldPlan = fieldPlan{plan: p.restElement()}
 		case plain && (p.kind == reflect.Map || p.isList() && !p.isBytes() && isIndex(key)):
 			f.fieldPlan = fieldPlan{plan: p.elem}
 		default:

@@ -303,7 +303,7 @@ func (j *jsonReader) hex() (rune, error) {
 
 // parseSpecial converts an object with the key "_" to a Bytes or Link value. Unknown forms are
 // errors, so that new forms can be added without changing the meaning of stored data.
-func parseSpecial(members []member) (Value, error) {
+func (r rules) parseSpecial(members []member) (Value, error) {
 	object := objectOf(members)
 	form, _ := object.Get(mapKey)
 	bytes, _ := object.Get(bytesContent)
@@ -312,6 +312,9 @@ func parseSpecial(members []member) (Value, error) {
 	case len(members) == 2 && form.Str() == bytesForm && bytes.Kind() == String:
 		return parseBytes(bytes.Str())
 	case len(members) == 2 && form.Str() == linkForm && link.Kind() == String:
+		if !r.links {
+			return Value{}, fmt.Errorf("key %q is reserved, and only a tree.Path or a tree.Value makes a link: %w", mapKey, ErrInvalid)
+		}
 		return parseLink(link.Str())
 	}
 	return Value{}, fmt.Errorf("key %q is reserved: %w", mapKey, ErrInvalid)

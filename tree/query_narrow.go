@@ -67,7 +67,7 @@ func (s *shape) narrowedTyped(asked *shape) (*shape, error) {
 		return asked.withinFields(func(key string) (*shape, bool) {
 			_, exact := s.plan.byName[key] // decoding ignores case, but a query would find nothing
 			inner, read := s.typedKey(key)
-			return inner, read && (exact || kind != reflect.Struct)
+			return inner, read && (exact || kind != reflect.Struct || s.plan.fieldFor(key) < 0)
 		})
 	case (kind == reflect.Map || kind == reflect.Slice) && (asked.selection == nil || asked.selection.match == nil):
 		each := s.plan.elem.typedShape()

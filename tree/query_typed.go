@@ -49,11 +49,11 @@ func (s *shape) typedKind(stored Kind) Kind {
 func (s *shape) typedKey(key string) (inner *shape, read bool) {
 	switch p := s.plan; p.kind {
 	case reflect.Struct:
-		i := p.fieldFor(key)
-		if i < 0 {
+		member := p.memberPlan(key)
+		if member == nil {
 			return nil, false
 		}
-		return p.fields[i].plan.typedShape(), true
+		return member.typedShape(), true
 	case reflect.Array:
 		i, ok := parseIndex(key)
 		if !ok || i >= p.typ.Len() {
@@ -251,7 +251,8 @@ const (
 //
 //   - a link in place of a struct or of a collection of structs, which an ordinary shape follows;
 //   - a key that matches a field in none of its usual spellings, which is omitted;
-//   - a Go array that is stored with gaps, which are closed; and
+//   - a Go array that is stored with gaps, which are closed;
+//   - a struct with an embedded map or jsontext.Value, which is whole; and
 //   - the levels of a recursive or very large type that exceed the limits, which are whole.
 func (s *shape) portable() (best *shape) {
 	for depth := 1; depth <= maxPortableDepth; depth++ {
@@ -283,6 +284,12 @@ func (s *shape) unrolled(depth int, left *int) *shape {
 		}
 		return &shape{form: formEach, selection: which.orNone(), each: p.elem.typedShape().unrolled(depth-1, left)}
 	}
+	if p.rest != nil { // an ordinary shape cannot name some keys and take the others too
+		if s.onlyLeaves {
+			return &shape{form: formLeaves}
+		}
+		return nil
+	}
 	var fields []field
 	for _, key := range p.spellings() {
 		f := p.fields[p.fieldFor(key)].plan.pointee()
@@ -304,7 +311,7 @@ func (s *shape) unrolled(depth int, left *int) *shape {
 func (p *typePlan) spellings() (keys []string) {
 	for _, f := range p.fields {
 		for _, key := range []string{f.name, strings.ToLower(f.name), strings.ToLower(f.name[:1]) + f.name[1:], p.typ.FieldByIndex(f.index).Name} {
-			if strings.EqualFold(key, f.name) && checkKey(key) == nil {
+			if strings.EqualFold(key, f.name) && p.fieldFor(key) >= 0 && checkKey(key) == nil {
 				keys = append(keys, key)
 			}
 		}

@@ -17,6 +17,8 @@ type fieldPlan struct {
 	tagged              bool // the name comes from a tag
 	badName             bool // the name is not a valid key
 	omitEmpty, omitZero bool
+	embed               bool // the "embed" option is given, and no name
+	strictCase          bool
 	hasIsZero           bool // the type or a pointer to it has an IsZero method
 	quoted              bool // the "string" option applies
 	plain               bool // neither promoted nor quoted, and without an unmarshal method
@@ -25,16 +27,16 @@ type fieldPlan struct {
 // zeroReporter is the method that the omitzero option consults.
 type zeroReporter interface{ IsZero() bool }
 
-// fields returns the fields of the struct type t that encoding/json uses, in CompareKeys order.
-// unknown is the index of the shallowest embedded Unknown, or nil.
-func (b planner) fields(t reflect.Type) (_ []fieldPlan, unknown []int) {
+// findFields completes the plan of a struct with the fields that encoding/json uses.
+func (b planner) findFields(p *typePlan) {
 	type embedded struct {
 		typ   reflect.Type
 		index []int
+		byTag bool // it, or a struct around it, is embedded only by the tag option
 	}
-	var found []fieldPlan
+	var found, rests []fieldPlan
 	visited := map[reflect.Type]bool{}
-	for level := []embedded{{typ: t}}; len(level) > 0; {
+	for level := []embedded{{typ: p.typ}}; len(level) > 0; {
 		var next []embedded
 		occurrences := map[reflect.Type]int{}
 		for _, s := range level {
@@ -51,32 +53,61 @@ func (b planner) fields(t reflect.Type) (_ []fieldPlan, unknown []int) {
 				if target.Kind() == reflect.Pointer && target.Name() == "" {
 					target = target.Elem()
 				}
-				embeds := field.Anonymous && target.Kind() == reflect.Struct
-				if embeds && field.IsExported() && target == reflect.TypeFor[Unknown]() {
-					if unknown == nil {
-						unknown = append(slices.Clone(s.index), i)
+				f := parseField(field, target.Kind())
+				f.index = append(slices.Clone(s.index), i)
+				anonymous := field.Anonymous && target.Kind() == reflect.Struct
+				if (anonymous || f.embed) && field.IsExported() && target == reflect.TypeFor[Unknown]() {
+					if p.unknown == nil {
+						p.unknown = f.index
 					}
 					continue
 				}
-				if field.Tag.Get("json") == "-" || !field.IsExported() && !embeds {
+				if field.Tag.Get("json") == "-" || !field.IsExported() && !anonymous {
 					continue
 				}
-				f := parseField(field, target.Kind())
-				f.index = append(slices.Clone(s.index), i)
-				if embeds && !f.tagged {
-					next = append(next, embedded{target, f.index})
+				if anonymous && !f.tagged {
+					next = append(next, embedded{target, f.index, s.byTag})
 					continue
 				}
 				f.plan = b.plan(field.Type)
 				f.plain = len(f.index) == 1 && !f.quoted && f.plan.unmarshal == byKind
-				if found = append(found, f); occurrences[s.typ] > 1 {
-					found = append(found, f) // the field of a struct embedded twice is ambiguous
+				how, list := notEmbedded, &found
+				if f.embed {
+					how = b.embeddingOf(target)
+				}
+				if how != notEmbedded && !s.byTag {
+					p.former = append(p.former, f)
+				}
+				switch how {
+				case embeddedStruct:
+					next = append(next, embedded{target, f.index, true})
+					continue
+				case embeddedRest:
+					list = &rests
+				}
+				*list = append(*list, f)
+				if occurrences[s.typ] > 1 {
+					*list = append(*list, f) // the field of a struct embedded twice is ambiguous
 				}
 			}
 		}
 		level = next
 	}
-	return visibleFields(found), unknown
+	if len(rests) > 1 && len(rests[0].index) == len(rests[1].index) {
+		found = append(found, rests...) // encoding/json would drop their content
+	} else if len(rests) > 0 {
+		p.rest, p.unknown = &rests[0], nil
+	}
+	p.fields = visibleFields(found)
+	p.byName = make(map[string]int, len(p.fields))
+	for i, f := range p.fields {
+		p.byName[f.name] = i
+	}
+	p.former = slices.DeleteFunc(p.former, func(f fieldPlan) bool {
+		_, declared := p.byName[f.name]
+		return declared
+	})
+	p.unstored = unstoredFields(p.typ, slices.Concat(p.fields, rests))
 }
 
 // parseField reads the tag of a field whose type is, or points to, the given kind.
@@ -90,13 +121,15 @@ func parseField(field reflect.StructField, kind reflect.Kind) fieldPlan {
 	}
 	scalar := kind == reflect.Bool || kind == reflect.String || isSigned(kind) || isUnsigned(kind) || isFloat(kind)
 	return fieldPlan{
-		name:      cmp.Or(name, field.Name),
-		tagged:    name != "",
-		badName:   checkKey(cmp.Or(name, field.Name)) != nil,
-		omitEmpty: slices.Contains(options, "omitempty"),
-		omitZero:  slices.Contains(options, "omitzero"),
-		hasIsZero: implements[zeroReporter](field.Type) || implements[zeroReporter](reflect.PointerTo(field.Type)),
-		quoted:    scalar && slices.Contains(options, "string"),
+		name:       cmp.Or(name, field.Name),
+		tagged:     name != "",
+		badName:    checkKey(cmp.Or(name, field.Name)) != nil,
+		omitEmpty:  slices.Contains(options, "omitempty"),
+		omitZero:   slices.Contains(options, "omitzero"),
+		embed:      name == "" && slices.Contains(options, "embed"),
+		strictCase: slices.Contains(options, "case:strict"),
+		hasIsZero:  implements[zeroReporter](field.Type) || implements[zeroReporter](reflect.PointerTo(field.Type)),
+		quoted:     scalar && slices.Contains(options, "string"),
 	}
 }
 
@@ -121,18 +154,23 @@ func visibleFields(fields []fieldPlan) (visible []fieldPlan) {
 }
 
 // fieldFor returns the index of the field that receives key, or -1. Without an exact match it
-// chooses the first declared field whose name differs only in case.
+// chooses among the fields whose names differ only in case: the shallowest, and then the first declared.
 func (p *typePlan) fieldFor(key string) int {
 	if i, ok := p.byName[key]; ok {
 		return i
 	}
 	first := -1
 	for i := range p.fields {
-		if f := &p.fields[i]; strings.EqualFold(f.name, key) && (first < 0 || slices.Compare(f.index, p.fields[first].index) < 0) {
+		if f := &p.fields[i]; !f.strictCase && strings.EqualFold(f.name, key) && (first < 0 || f.precedes(&p.fields[first])) {
 			first = i
 		}
 	}
 	return first
+}
+
+// precedes reports whether f comes before other in breadth-first order.
+func (f *fieldPlan) precedes(other *fieldPlan) bool {
+	return cmp.Or(len(f.index)-len(other.index), slices.Compare(f.index, other.index)) < 0
 }
 
 // omits reports whether the field's options leave out its value v.

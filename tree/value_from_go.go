@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/base64"
 	"encoding/json"
@@ -27,10 +28,11 @@ func (e *goEncoder) encode(p *typePlan, v reflect.Value, depth int) (Value, erro
 	if depth > MaxDepth {
 		return Value{}, errTooDeep
 	}
-	// Like encoding/json, encode skips a pointer method of an unaddressable value, but not if the
-	// type has an unmarshal method, which could not read the result.
-	if p.marshal != byKind && v.CanInterface() && (!p.byPointer || v.CanAddr() || p.unmarshal != byKind) {
-		return e.custom(p, v, depth)
+	if p.marshal != byKind && v.CanInterface() {
+		value, handled, err := e.custom(p, v, depth)
+		if handled {
+			return value, err
+		}
 	}
 	switch p.kind {
 	case reflect.Bool:
@@ -68,36 +70,44 @@ func errUnsupported(p *typePlan) error {
 	return fmt.Errorf("%w: %w", &json.UnsupportedTypeError{Type: p.typ}, ErrInvalid)
 }
 
-// custom converts a value whose type determines its own form.
-func (e *goEncoder) custom(p *typePlan, v reflect.Value, depth int) (Value, error) {
+// custom converts a value whose type determines its own form. It returns false if the rules for the type's kind apply instead.
+func (e *goEncoder) custom(p *typePlan, v reflect.Value, depth int) (value Value, handled bool, err error) {
 	switch p.marshal {
 	case asValue:
-		value, _ := reflect.TypeAssert[Value](v)
-		return value, e.rules.validate(value, MaxDepth-depth)
+		value, _ = reflect.TypeAssert[Value](v)
+		return value, true, e.rules.validate(value, MaxDepth-depth)
 	case asNumber:
-		if v.Len() == 0 {
-			return IntValue(0), nil
-		}
-		return e.rules.number(v.String())
+		value, err = e.rules.number(cmp.Or(v.String(), "0"))
+		return value, true, err
 	}
-	if p.byPointer || v.CanAddr() {
+	// Like encoding/json, custom skips a pointer method of an unaddressable value, but not if the
+	// type has an unmarshal method, which could not read the result.
+	if v.CanAddr() || p.byPointer && p.unmarshal != byKind {
 		v = addressOf(v)
 	}
 	if p.marshal == asTime {
-		return timeValue(p, v)
+		value, err = timeValue(p, v)
+		return value, true, err
 	}
-	if p.marshal == byTextMethod {
-		text, err := v.Interface().(encoding.TextMarshaler).MarshalText()
-		if err != nil {
-			return Value{}, errMarshal(p, err)
-		}
-		s := string(text)
-		return StringValue(s), checkText(s)
+	receiver := v.Interface()
+	text, isJSON, err := marshalJSON(receiver)
+	handled = isJSON
+	if !isJSON {
+		text, handled, err = marshalText(receiver)
 	}
-	text, err := v.Interface().(json.Marshaler).MarshalJSON()
-	if err != nil {
-		return Value{}, errMarshal(p, err)
+	switch {
+	case !handled || err != nil:
+		return Value{}, handled, errMarshal(p, err)
+	case isJSON:
+		value, err = e.marshaled(p, text, depth)
+		return value, true, err
 	}
+	s := string(text)
+	return StringValue(s), true, checkText(s)
+}
+
+// marshaled converts the result of a JSON method of the type p.
+func (e *goEncoder) marshaled(p *typePlan, text []byte, depth int) (Value, error) {
 	if isNumber(string(text)) { // such as a big.Int; a position in this text would mean nothing
 		number, err := e.rules.number(string(text))
 		if err != nil {
@@ -107,7 +117,7 @@ func (e *goEncoder) custom(p *typePlan, v reflect.Value, depth int) (Value, erro
 	}
 	value, err := e.rules.parseJSON(text, depth)
 	if err != nil {
-		return Value{}, fmt.Errorf("result of MarshalJSON of %v: %w", p.typ, err)
+		return Value{}, fmt.Errorf("JSON of %v: %w", p.typ, err)
 	}
 	return value, nil
 }
@@ -158,6 +168,9 @@ func (e *goEncoder) structure(p *typePlan, v reflect.Value, depth int) (Value, e
 		return Value{}, err
 	}
 	unknown, err := p.unknownMembers(v, depth)
+	if p.rest != nil {
+		unknown, err = e.restMembers(p, v, depth)
+	}
 	if err != nil {
 		return Value{}, err
 	}
@@ -267,7 +280,7 @@ func (e *goEncoder) list(p *typePlan, v reflect.Value, depth int) (Value, error)
 
 // mapping converts a map. It processes keys in sorted order, so that errors are deterministic.
 func (e *goEncoder) mapping(p *typePlan, v reflect.Value, depth int) (Value, error) {
-	textKeys := p.key.kind != reflect.String && implements[encoding.TextMarshaler](p.key.typ)
+	textKeys := p.key.kind != reflect.String && (implements[encoding.TextMarshaler](p.key.typ) || implements[encoding.TextAppender](p.key.typ))
 	if !textKeys && p.key.kind != reflect.String && !isSigned(p.key.kind) && !isUnsigned(p.key.kind) {
 		return Value{}, errUnsupported(p)
 	}
@@ -309,7 +322,7 @@ func mapKeyText(key reflect.Value, marshals bool) (string, error) {
 	case marshals && (kind == reflect.Pointer || kind == reflect.Interface) && key.IsNil():
 		return "", errors.New("map key is nil")
 	case marshals:
-		text, err := key.Interface().(encoding.TextMarshaler).MarshalText()
+		text, _, err := marshalText(key.Interface())
 		return string(text), err
 	case isSigned(kind):
 		return strconv.FormatInt(key.Int(), 10), nil

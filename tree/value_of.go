@@ -9,26 +9,35 @@ import (
 // ValueOf converts a Go value to a Value, which [Value.Decode] converts back. The
 // result may share strings with v, but nothing mutable.
 //
-// Struct tags, embedded structs, map keys and marshal methods work as in
-// encoding/json, with these differences:
+// Struct tags, embedded structs, map keys and the methods MarshalJSONTo, MarshalJSON,
+// MarshalText and AppendText work as in encoding/json, with these differences:
 //
 //   - A float is a Float even if it is a whole number. A float32 becomes the
 //     float64 of its shortest decimal form, so float32(0.1) is stored as 0.1.
 //   - An unsigned integer above the int64 range is a String of 20 decimal digits.
-//   - A marshal method with a pointer receiver is also called for a value that is
-//     not addressable, if the type has an unmarshal method.
+//   - A marshal method with a pointer receiver is also called for an element of a map, and
+//     for any other value that is not addressable if the type has an unmarshal method.
+//   - MarshalText takes precedence over AppendText.
+//   - The tag option "string" has no effect on a type with a marshal method, and "format" has none at all.
+//   - A name in a tag is ignored if it has a character other than a letter, a digit, a space or ASCII
+//     punctuation, or has a quote or a backslash.
+//   - The tag option "embed" is ignored where encoding/json/v2 would reject it, as on a type with marshal or
+//     unmarshal methods, and on two maps at the same depth. A key in an embedded map or jsontext.Value is
+//     rejected if Decode would take it for a field of the struct.
 //   - A []byte is a Bytes value and a [Path] is a Link, if it is v itself or is
 //     nested only in []any and map[string]any. There, a map can also spell the
-//     special forms of [ParseJSON]. Inside any other type, a Path is an array of
+//     $bytes form of [ParseJSON]. Inside any other type, a Path is an array of
 //     keys, and a []byte is a base64 string unless that would exceed
 //     [MaxValueBytes].
+//   - Only a Path or a Value makes a Link. The $ref form of ParseJSON is rejected in a map, a json.RawMessage
+//     and the result of a marshal method, because it may come from a request's body.
 //   - A struct that embeds [Unknown] also writes the fields that Decode has kept there.
 //   - A time.Time whose zone offset has seconds is stored in UTC.
 //   - A struct that has no field to store is rejected if it has content, which would be lost whole. An example is a
 //     type that is defined as time.Time and has no marshal method. The same holds for an exported embedded struct.
-//     Fields with the tag json:"-" and the locks of package sync are no content.
+//     Fields with the tag json:"-", the locks of package sync and the bookkeeping of protobuf messages are no content.
 //   - A *big.Int is an Int, and is rejected outside the int64 range.
-//   - A number in a json.Number or in the result of MarshalJSON is rejected if it would lose digits as
+//   - A number in a json.Number or in the result of a JSON method is rejected if it would lose digits as
 //     a float64, as 1.000000000000000001 would. A float64 that was printed with any precision is accepted,
 //     but a number with at most two decimals, such as 99999999999999.99, must be rounded correctly.
 //   - A json.RawMessage is stored as the value that it encodes, and does not keep its bytes: spacing, key
@@ -54,12 +63,13 @@ func FullValueOf(v any) (Value, error) { return rules{exact: true, full: true}.v
 // rules control how JSON and Go data are converted to values.
 type rules struct {
 	reserved bool // treat reserved keys as ordinary keys, as queries require
+	links    bool // accept the special form of a link
 	exact    bool // reject a number that would lose digits
 	full     bool // ignore omitempty and omitzero
 }
 
 var (
-	strictRules = rules{}               // for values: reserved keys are special forms or errors
+	strictRules = rules{links: true}    // for values: reserved keys are special forms or errors
 	queryRules  = rules{reserved: true} // for the shape of a query
 )
 
@@ -141,7 +151,7 @@ func (r rules) object(members []member) (Value, error) {
 			return Value{}, fmt.Errorf("duplicate key %q: %w", m.key, ErrInvalid)
 		}
 		if m.key == mapKey && !r.reserved {
-			return parseSpecial(members)
+			return r.parseSpecial(members)
 		}
 		if err := r.checkKey(m.key); err != nil {
 			return Value{}, err

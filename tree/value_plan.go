@@ -1,7 +1,6 @@
 package tree
 
 import (
-	"encoding"
 	"encoding/json"
 	"reflect"
 	"sync"
@@ -22,6 +21,8 @@ type typePlan struct {
 	fields    []fieldPlan     // of a struct, in CompareKeys order
 	byName    map[string]int  // indexes into fields
 	unknown   []int           // of a struct: the index of the Unknown that it embeds, or nil
+	rest      *fieldPlan      // of a struct: the embedded map or jsontext.Value, or nil; excludes unknown
+	former    []fieldPlan     // of a struct: the fields with the option "embed" that v0.11.0 stored under their names
 	shape     shape           // see typedShape
 	unstored  []unstoredField // of a struct
 
@@ -33,8 +34,8 @@ type conversion uint8
 
 const (
 	byKind       conversion = iota // according to its reflect.Kind
-	byJSONMethod                   // MarshalJSON or UnmarshalJSON
-	byTextMethod                   // MarshalText or UnmarshalText
+	byJSONMethod                   // MarshalJSONTo, MarshalJSON, UnmarshalJSONFrom or UnmarshalJSON
+	byTextMethod                   // MarshalText, AppendText or UnmarshalText
 	asValue                        // Value
 	asTime                         // time.Time
 	asNumber                       // json.Number
@@ -87,38 +88,9 @@ func (b planner) plan(t reflect.Type) *typePlan {
 	case reflect.Pointer, reflect.Slice, reflect.Array:
 		p.elem = b.plan(t.Elem())
 	case reflect.Struct:
-		p.fields, p.unknown = b.fields(t)
-		p.unstored = unstoredFields(t, p.fields)
-		p.byName = make(map[string]int, len(p.fields))
-		for i, f := range p.fields {
-			p.byName[f.name] = i
-		}
+		b.findFields(p)
 	}
 	return p
-}
-
-// findMethods records the type's marshaling methods. It finds none for a pointer or interface,
-// whose methods are found on the value that it refers to.
-func (p *typePlan) findMethods() {
-	// The JSON methods of time.Time only quote its text, and its text methods are faster. The type
-	// is recognized by name because this package, being deterministic, does not import time.
-	if p.typ.PkgPath() == "time" && p.typ.Name() == "Time" {
-		p.marshal, p.unmarshal = asTime, asTime
-		return
-	}
-	pointer := reflect.PointerTo(p.typ)
-	switch {
-	case implements[json.Marshaler](pointer):
-		p.marshal, p.byPointer = byJSONMethod, !implements[json.Marshaler](p.typ)
-	case implements[encoding.TextMarshaler](pointer):
-		p.marshal, p.byPointer = byTextMethod, !implements[encoding.TextMarshaler](p.typ)
-	}
-	switch {
-	case implements[json.Unmarshaler](pointer):
-		p.unmarshal = byJSONMethod
-	case implements[encoding.TextUnmarshaler](pointer):
-		p.unmarshal = byTextMethod
-	}
 }
 
 // pointee returns the plan of what p points to, through any number of pointers, or else p.

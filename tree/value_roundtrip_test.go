@@ -164,10 +164,7 @@ func storedItem(t testing.TB, v Value) Item {
 // difference between 1 and 1.0.
 func checkStoredAsJSON(t *testing.T, got Value, text []byte) {
 	t.Helper()
-	var have, want any
-	must(t, json.Unmarshal([]byte(got.String()), &have))
-	must(t, json.Unmarshal(text, &want))
-	if !reflect.DeepEqual(have, want) {
+	if !sameJSON(got, text) {
 		t.Fatalf("stored %v, encoding/json writes %s", got, text)
 	}
 }
@@ -224,12 +221,8 @@ func TestDecodeAgreesWithEncodingJSON(t *testing.T) {
 		typ := reflect.StructOf([]reflect.StructField{{Name: "Field", Type: field, Tag: tag}})
 		for _, input := range inputs {
 			v := parse(t, `{"fIELD":`+input+`}`)
-			w := jsonWriter{plain: true}
-			w.value(v)
-			oracle := json.NewDecoder(bytes.NewReader(w.buf))
-			oracle.UseNumber()
 			got, want := reflect.New(typ).Interface(), reflect.New(typ).Interface()
-			err, wantErr := v.Decode(got), oracle.Decode(want)
+			err, wantErr := v.Decode(got), decodedByJSON(v, want)
 			if (err == nil) != (wantErr == nil) || err == nil && !reflect.DeepEqual(got, want) {
 				t.Errorf("%v into %v gives %+v, %v, want %+v, %v", v, typ, got, err, want, wantErr)
 			}

@@ -181,7 +181,6 @@ func TestValueOf(t *testing.T) {
 		{"a Value inside a map", map[string]any{"v": FloatValue(1)}, `{"v":1.0}`},
 		{"a special form in a map", map[string]any{"_": "$bytes", "base64": "YQ=="}, `{"_":"$bytes","base64":"YQ=="}`},
 		{"a path is a link", map[string]any{"a": Path{"b", "x.y"}}, `{"a":{"_":"$ref","path":"b.\"x.y\""}}`},
-		{"a link in a map", map[string]any{"_": "$ref", "path": "b"}, `{"_":"$ref","path":"b"}`},
 		{"a link in a struct", struct{ A Value }{LinkValue(Path{"b"})}, `{"A":{"_":"$ref","path":"b"}}`},
 		{"a named type", named("n"), `"n"`},
 		{"a pointer", new(7), `7`},

@@ -28,7 +28,12 @@ import (
 //   - A struct that embeds [Unknown] keeps there the members for which it has no field.
 //   - If dst is a *any, it receives the result of [Value.Any]. In nested values of
 //     type any, numbers become json.Number, so they lose no digits, and Bytes and
-//     Link values become strings. An UnmarshalJSON method also sees them as strings.
+//     Link values become strings. An UnmarshalJSON or UnmarshalJSONFrom method also sees
+//     them as strings, and the decoder of the latter makes json.Number too.
+//   - A jsontext.Value with the option "embed" is replaced, not extended, by the members for which
+//     its struct has no field.
+//   - An object under the Go name of a field with the option "embed" does not fit, unless it is
+//     empty. Releases up to v0.11.0 stored such a field there.
 //
 // Decode stores as much as it can and returns the first error. Below the top level,
 // that is a [*PathError] with the position within v. The error wraps a
@@ -227,7 +232,10 @@ func (s *source) decodeCustom(p *typePlan, v reflect.Value) (handled bool, err e
 		if w.value(s.content()); w.err != nil {
 			return true, w.err
 		}
-		return true, errUnmarshal(p, v.Addr().Interface().(json.Unmarshaler).UnmarshalJSON(w.buf))
+		handled, err = unmarshalJSON(w.buf, v.Addr().Interface())
+		if handled || kind == Null || !implements[encoding.TextUnmarshaler](v.Addr().Type()) {
+			return handled, errUnmarshal(p, err)
+		}
 	case p.unmarshal == asPath, kind == Null:
 		return false, nil
 	case p.unmarshal == asNumber && (kind == Int || kind == Float):
@@ -235,7 +243,7 @@ func (s *source) decodeCustom(p *typePlan, v reflect.Value) (handled bool, err e
 		return true, nil
 	}
 	switch text, ok := s.value.plainText(); {
-	case ok && p.unmarshal == byTextMethod:
+	case ok && p.unmarshal != asNumber:
 		return true, errUnmarshal(p, v.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(text)))
 	case ok && isNumber(text):
 		v.SetString(text)
@@ -351,11 +359,11 @@ func (s *source) decodeList(p *typePlan, v reflect.Value, depth int) (first erro
 
 func (s *source) decodeMap(p *typePlan, v reflect.Value, depth int) (first error) {
 	textKeys := p.key.unmarshal != byKind && implements[encoding.TextUnmarshaler](reflect.PointerTo(p.key.typ))
-	if !textKeys && p.key.kind != reflect.String && !isSigned(p.key.kind) && !isUnsigned(p.key.kind) {
-		return s.mismatch(p)
-	}
 	var children sourceChildren
 	children.start(s)
+	if children.length > 0 && !textKeys && p.key.kind != reflect.String && !isSigned(p.key.kind) && !isUnsigned(p.key.kind) {
+		return s.mismatch(p)
+	}
 	if v.IsNil() {
 		v.Set(reflect.MakeMapWithSize(p.typ, children.length))
 	}
@@ -379,7 +387,7 @@ func decodeMapKey(name string, p *typePlan, key reflect.Value, unmarshals bool) 
 	switch {
 	case unmarshals:
 		key.SetZero()
-		return valueSource(StringValue(name)).decode(p, key, 0)
+		return errUnmarshal(p, key.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(name)))
 	case p.kind == reflect.String:
 		key.SetString(name)
 	case parseInteger(key, name):
@@ -400,8 +408,12 @@ func (s *source) decodeStruct(p *typePlan, v reflect.Value, depth int) (first er
 		key, child := children.next()
 		at := next
 		if at == len(p.fields) || p.fields[at].name != key {
+			if p.isFormer(key, child.kind) {
+				first = cmp.Or(first, child.checkFormer(p, key))
+				continue
+			}
 			if at = p.fieldFor(key); at < 0 {
-				if p.unknown != nil {
+				if p.unknown != nil || p.rest != nil {
 					unknown = append(unknown, member{key, child.content()})
 				}
 				continue
@@ -416,6 +428,8 @@ func (s *source) decodeStruct(p *typePlan, v reflect.Value, depth int) (first er
 	}
 	if p.unknown != nil {
 		p.decodeUnknown(v, unknown)
+	} else if unknown != nil {
+		first = cmp.Or(first, valueSource(objectOf(unknown)).decodeField(p.rest, v, depth))
 	}
 	return first
 }

@@ -22,13 +22,14 @@ import (
 // A record in a map needs no Unknown, because its key identifies it. An Unknown holds only values, so writing it
 // back would store an item that had a TTL, or the entry of a lock inside the record, as permanent data.
 //
-// encoding/json neither fills nor writes an Unknown, so a client of the service can neither see nor set those
-// fields. For the same reason, it has no effect in or below a type whose methods call encoding/json.
+// encoding/json and encoding/json/v2 neither fill nor write an Unknown, so a client of the service can neither see nor
+// set those fields. For the same reason, it has no effect in or below a type whose methods call these packages. It also
+// has none beside a map or jsontext.Value with the tag option "embed", which takes the same fields.
 //
 // == does not compile for a struct with an Unknown, because its result would depend on fields that the program
 // cannot see. Compare the fields that you mean. [reflect.DeepEqual] does compare the unknown fields.
 type Unknown struct {
-	_ [0]func() // forbids ==
+	_ [0]func() `json:"-"` // forbids ==; encoding/json/v2 refuses a struct that has neither exported fields nor tags
 	// object is the result of AppendValue, or nil if there are no fields. Unlike a Value, it keeps no tree alive and
 	// suits reflect.DeepEqual. Behind a pointer, it stays out of what fmt prints.
 	object *string

@@ -28,11 +28,12 @@ func unstoredFields(t reflect.Type, stored []fieldPlan) (unstored []unstoredFiel
 			if inner.Kind() == reflect.Pointer {
 				inner = inner.Elem()
 			}
+			embedded := field.Anonymous || field.IsExported() && parseField(field, inner.Kind()).embed
 			switch {
-			case field.Tag.Get("json") == "-" || field.Name == "_" || isLock(t) || isLock(inner):
-			case field.Anonymous && inner == reflect.TypeFor[Unknown](): // stored with its parent
+			case field.Tag.Get("json") == "-" || field.Name == "_" || isLock(t) || isLock(inner) || isProtobufState(t, field):
+			case embedded && inner == reflect.TypeFor[Unknown](): // stored with its parent
 			case slices.ContainsFunc(stored, func(f fieldPlan) bool { return slices.Equal(f.index, index) }):
-			case field.Anonymous && inner.Kind() == reflect.Struct && !slices.Contains(parents, inner):
+			case embedded && inner.Kind() == reflect.Struct && !slices.Contains(parents, inner):
 				visit(append(slices.Clone(parents), inner), index, field.IsExported(), lost)
 			case lost != nil && (!field.IsExported() || len(stored) == 0): // an outer field may hide an exported one on purpose
 				unstored = append(unstored, unstoredField{index, lost})
@@ -45,6 +46,18 @@ func unstoredFields(t reflect.Type, stored []fieldPlan) (unstored []unstoredFiel
 
 // isLock reports whether t only synchronizes goroutines. A program may hold a lock while it stores a value.
 func isLock(t reflect.Type) bool { return t.PkgPath() == "sync" && t.Name() != "Map" }
+
+// protobufState has the names of the fields that protoc-gen-go adds to every message.
+var protobufState = []string{"state", "sizeCache", "unknownFields"}
+
+// isProtobufState reports whether field is part of the bookkeeping in the generated message t. Sending or receiving a
+// message sets such fields, and generated code cannot be tagged.
+func isProtobufState(t reflect.Type, field reflect.StructField) bool {
+	return slices.Contains(protobufState, field.Name) && !slices.ContainsFunc(protobufState, func(name string) bool {
+		_, found := t.FieldByName(name)
+		return !found
+	})
+}
 
 // checkUnstored fails if the struct v, or a struct that it embeds, would be lost whole.
 func (p *typePlan) checkUnstored(v reflect.Value) error {

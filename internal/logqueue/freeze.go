@@ -3,6 +3,7 @@ package logqueue
 import (
 	"encoding"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -185,6 +186,12 @@ func (f *freezer) text(arg any) string {
 	if marshaler, ok := arg.(encoding.TextMarshaler); ok && (f.forSlog || !prints) {
 		return marshaled(marshaler.MarshalText())
 	}
+	if appender, ok := arg.(encoding.TextAppender); ok && (f.forSlog || !prints) {
+		return marshaled(appender.AppendText(nil))
+	}
+	if _, ok := arg.(jsonv2.MarshalerTo); ok && !prints {
+		return marshaled(json.Marshal(arg))
+	}
 	if marshaler, ok := arg.(json.Marshaler); ok && !prints {
 		return marshaled(marshaler.MarshalJSON())
 	}
@@ -203,7 +210,7 @@ func marshaled(text []byte, err error) string {
 
 func marshals(arg any) bool {
 	switch arg.(type) {
-	case json.Marshaler, encoding.TextMarshaler:
+	case jsonv2.MarshalerTo, json.Marshaler, encoding.TextMarshaler, encoding.TextAppender:
 		return true
 	}
 	return false

@@ -3,6 +3,7 @@ package logqueue
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,14 +13,22 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// textSecret and jsonSecret cannot be copied, and only their methods may read their fields.
+// These secrets cannot be copied, and only their methods may read their fields.
 type (
-	textSecret struct{ values map[string]string }
-	jsonSecret struct{ values map[string]string }
+	textSecret     struct{ values map[string]string }
+	jsonSecret     struct{ values map[string]string }
+	appendedSecret struct{ values map[string]string }
+	streamedSecret struct{ values map[string]string }
 )
 
 func (textSecret) MarshalText() ([]byte, error)  { return []byte("redacted"), nil }
 func (*jsonSecret) MarshalJSON() ([]byte, error) { return json.Marshal("redacted") }
+
+func (appendedSecret) AppendText(b []byte) ([]byte, error) { return append(b, "redacted"...), nil }
+
+func (*streamedSecret) MarshalJSONTo(e *jsontext.Encoder) error {
+	return e.WriteToken(jsontext.String("redacted"))
+}
 
 // namedSecret has another text for fmt than for slog.
 type namedSecret struct{ textSecret }
@@ -41,7 +50,7 @@ func TestValueThatMarshalsItselfIsReadOnlyByItsMethod(t *testing.T) {
 			}
 		}
 	}
-	secrets := []any{textSecret{values}, &textSecret{values}, &jsonSecret{values}}
+	secrets := []any{textSecret{values}, &textSecret{values}, &jsonSecret{values}, appendedSecret{values}, &streamedSecret{values}}
 	check("hclog", q.Logger(hclog.New(&hclog.LoggerOptions{Output: &out, JSONFormat: true})).Info, secrets...)
 	secrets = append(secrets, namedSecret{textSecret{values}})
 	check("slog with text", slog.New(q.Handler(slog.NewTextHandler(&out, nil))).Info, secrets...)

@@ -25,8 +25,9 @@ type Item struct {
 	Children []Entry `json:"children,omitempty"`
 }
 
-// Decode unmarshals the item's value into v, as [json.Unmarshal] does.
-func (i Item) Decode(v any) error { return json.Unmarshal(i.Value, v) }
+// Decode unmarshals the item's value into v, as [json.Unmarshal] does. It also reads the forms in which
+// [tree.ValueOf] stores an unsigned integer above the int64 range, a []byte and a [tree.Path].
+func (i Item) Decode(v any) error { return unmarshalStored(i.Value, v) }
 
 // QueryRequest is the body of POST /v1/query.
 type QueryRequest struct {
@@ -44,13 +45,13 @@ type QueryResult struct {
 	Result json.RawMessage `json:"result"`
 }
 
-// Decode unmarshals the result into v, as [json.Unmarshal] does. It leaves v
+// Decode unmarshals the result into v, as [Item.Decode] does. It leaves v
 // unchanged if there is no result.
 func (r QueryResult) Decode(v any) error {
 	if !r.Exists {
 		return nil
 	}
-	return json.Unmarshal(r.Result, v)
+	return unmarshalStored(r.Result, v)
 }
 
 // WriteResult is the response to a write.

@@ -77,15 +77,10 @@ func encodeMessage(t reflect.Type, value any) (tree.Value, error) {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	if t.Kind() == reflect.Interface || (implements[json.Marshaler](t) || implements[encoding.TextMarshaler](t)) &&
-		!implements[json.Unmarshaler](t) && !implements[encoding.TextUnmarshaler](t) {
+	if t.Kind() == reflect.Interface || marshals(t) && !unmarshalsJSON(t) && !implements[encoding.TextUnmarshaler](t) {
 		return tree.ValueOf(value)
 	}
 	return v, err
-}
-
-func implements[I any](t reflect.Type) bool {
-	return reflect.PointerTo(t).Implements(reflect.TypeFor[I]())
 }
 
 // Copy returns a deep copy of what a write would store of value. The copy is not stored, so it may have
@@ -138,7 +133,7 @@ func takesNull(t reflect.Type) bool {
 	case reflect.Pointer, reflect.Map, reflect.Slice, reflect.Interface:
 		return true
 	}
-	return implements[json.Unmarshaler](t) || t.Size() == 0 || zeroIsNull(t)
+	return unmarshalsJSON(t) || t.Size() == 0 || zeroIsNull(t)
 }
 
 // zeroIsNull reports whether a marshal method converts the zero value of t to null.

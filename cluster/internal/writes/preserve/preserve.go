@@ -93,7 +93,7 @@ func (m merger) object(stored, known, written tree.Value) tree.Value {
 	take := func(key string) (string, tree.Value) {
 		value, exists := members[key]
 		delete(members, key)
-		if other, ok := spellings[strings.ToLower(key)]; ok && other != key {
+		if other, ok := spellings[strings.ToLower(key)]; ok && other != key && !m.pairing.StrictNames[key] {
 			if !exists {
 				key, value = other, members[other]
 			}

@@ -40,6 +40,7 @@ func (r *Reader) Type() Type {
 	return Type{
 		ReadsBack:     r.mergeReadsBack,
 		Reorders:      MayReorder(r.typ.Reflect()),
+		StrictNames:   traitsOf(r.typ.Reflect()).strictNames,
 		RoundTrip:     func(v tree.Value) tree.Value { return r.roundTrip(v, r.encode) },
 		FullRoundTrip: func(v tree.Value) tree.Value { return r.roundTrip(v, tree.FullValueOf) },
 		Varies:        r.varies,

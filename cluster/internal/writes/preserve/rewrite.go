@@ -152,7 +152,7 @@ func (r *rewriter) object(stored, known, written tree.Value) tree.Value {
 	// Field names match regardless of case, so a stored key may be a written field in another spelling.
 	absent := make(map[string]string)
 	for key := range written.Members() {
-		if _, exists := stored.Get(key); !exists {
+		if _, exists := stored.Get(key); !exists && !r.pairing.StrictNames[key] {
 			absent[strings.ToLower(key)] = key
 		}
 	}
@@ -166,7 +166,7 @@ func (r *rewriter) object(stored, known, written tree.Value) tree.Value {
 			if was.Kind() != tree.Object || old.Kind() != tree.Object {
 				continue
 			}
-			rest := merger{keepOmitted: true}.object(was, old, tree.Value{})
+			rest := merger{keepOmitted: true, pairing: r.pairing}.object(was, old, tree.Value{})
 			if rest.Len() > 0 && r.salvage.taken() {
 				members[key] = rest
 			}
