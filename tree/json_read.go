@@ -312,7 +312,7 @@ func (r rules) parseSpecial(members []member) (Value, error) {
 	case len(members) == 2 && form.Str() == bytesForm && bytes.Kind() == String:
 		return parseBytes(bytes.Str())
 	case len(members) == 2 && form.Str() == linkForm && link.Kind() == String:
-		if !r.links {
+		if r.noLinks {
 			return Value{}, fmt.Errorf("key %q is reserved, and only a tree.Path or a tree.Value makes a link: %w", mapKey, ErrInvalid)
 		}
 		return parseLink(link.Str())

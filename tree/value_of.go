@@ -53,23 +53,25 @@ import (
 // invalid UTF-8, a reserved key or a failed marshal method. It wraps [ErrTooLarge]
 // if a limit of [Value.Validate] is exceeded. A cyclic value fails with one of the
 // two.
-func ValueOf(v any) (Value, error) { return rules{exact: true}.valueOf(v, 0) }
+func ValueOf(v any) (Value, error) { return rules{exact: true, noLinks: true}.valueOf(v, 0) }
 
 // FullValueOf is like [ValueOf], but includes the fields that omitempty and omitzero leave out, so that
 // the result overrides defaults or stored fields that it is merged with. Such a field is still omitted if
 // its marshal methods cannot represent the empty value.
-func FullValueOf(v any) (Value, error) { return rules{exact: true, full: true}.valueOf(v, 0) }
+func FullValueOf(v any) (Value, error) {
+	return rules{exact: true, noLinks: true, full: true}.valueOf(v, 0)
+}
 
 // rules control how JSON and Go data are converted to values.
 type rules struct {
 	reserved bool // treat reserved keys as ordinary keys, as queries require
-	links    bool // accept the special form of a link
+	noLinks  bool // reject the special form of a link
 	exact    bool // reject a number that would lose digits
 	full     bool // ignore omitempty and omitzero
 }
 
 var (
-	strictRules = rules{links: true}    // for values: reserved keys are special forms or errors
+	strictRules = rules{}               // for values: reserved keys are special forms or errors
 	queryRules  = rules{reserved: true} // for the shape of a query
 )
 
