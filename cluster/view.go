@@ -14,6 +14,7 @@ import (
 // and is not persisted. A View is safe for concurrent use.
 type View[S any] struct {
 	node       *Node
+	query      tree.Query
 	reduce     func(S, Event) S
 	subscriber *watch.Subscriber
 	metered    *load.Watch
@@ -31,6 +32,7 @@ type View[S any] struct {
 		revision uint64
 		// unreported accumulates the causes of changes that have not been passed to reduce yet.
 		unreported watch.Causes
+		unlimited  unlimitedResult
 	}
 }
 
@@ -49,9 +51,10 @@ type View[S any] struct {
 //
 // reduce runs inside Get, on the caller's goroutine, once for all changes since the
 // previous call, and only if the result has changed. It must not call the view's
-// methods. If it panics, the state is unchanged and the next Get retries. The state
-// and its revision also stay unchanged while the query exceeds
-// [tree.MaxAfreshWork].
+// methods. If it panics, the state is unchanged and the next Get retries.
+//
+// While a query that is not incremental exceeds [tree.MaxAfreshWork], which would end a watch, Get evaluates it in full
+// whenever an item that it reads has changed. Event.Reasons and Event.Expelled can then be incomplete.
 //
 // The event also has the whole result in Event.Value, which costs a shallow copy of
 // every array and object that contains a change. For a large result, use
@@ -70,7 +73,7 @@ func NewChangeView[S any](node *Node, query tree.Query, reduce func(state S, e E
 }
 
 func newView[S any](node *Node, query tree.Query, reduce func(S, Event) S, onlyChanges bool) *View[S] {
-	v := &View[S]{node: node, reduce: reduce, onlyChanges: onlyChanges}
+	v := &View[S]{node: node, query: query, reduce: reduce, onlyChanges: onlyChanges}
 	v.open, v.close = context.WithCancel(context.Background())
 	v.metered = node.load.Open(v.open, query.Path())
 	v.subscriber, _ = node.watches.Subscribe(v.open, query, watch.Options{Role: watch.View, Values: !onlyChanges}) // a view is never refused
@@ -98,7 +101,9 @@ func (v *View[S]) Get() (state S, revision uint64) {
 	result, current, update, _ := v.node.watches.Take(v.subscriber) // a view never ends
 	v.mu.unreported.Add(update.Causes)
 	if result.Load().Err() != nil {
-		return v.mu.state, v.mu.revision
+		result = v.mu.unlimited.update(v.node.account, v.query, current)
+	} else {
+		v.mu.unlimited.release()
 	}
 	switch {
 	case v.mu.result == nil || !result.Load().Equal(v.mu.result.Load()):
@@ -137,6 +142,7 @@ func (v *View[S]) Close() {
 	if v.subscriber != nil {
 		v.node.watches.Unsubscribe(v.subscriber)
 		v.subscriber = nil
+		v.mu.unlimited.release()
 	}
 }
 

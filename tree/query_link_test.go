@@ -298,7 +298,7 @@ func TestPathsAreComparedKeyByKey(t *testing.T) {
 
 // evalFollowing returns the result of q and the targets of the links that it followed.
 func evalFollowing(q Query, t *Tree) (v Value, exists bool, followed []Path) {
-	r := newFullResult(q, t.root)
+	r := newFullResult(q, t.root, MaxAfreshWork)
 	return r.value, r.exists, r.followed
 }
 

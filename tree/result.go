@@ -1,6 +1,9 @@
 package tree
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Result is the result of a query for one tree, in a form that can be updated
 // incrementally: [Result.Next] takes time proportional to the changes between two
@@ -47,10 +50,10 @@ type fullResult struct {
 	memory int64 // see Result.Memory
 }
 
-// newFullResult evaluates q in full, within MaxAfreshWork.
-func newFullResult(q Query, root *record) *fullResult {
+// newFullResult evaluates q in full, within work.
+func newFullResult(q Query, root *record, work int) *fullResult {
 	var r fullResult
-	e := evaluation{root: root, meter: limit(MaxAfreshWork), followed: &r.followed, listed: &r.listed}
+	e := evaluation{root: root, meter: limit(work), followed: &r.followed, listed: &r.listed}
 	r.value, r.exists, r.err = e.limitedQuery(q)
 	r.followed = slices.Clone(distinctPaths(r.followed))
 	r.memory = r.value.containerMemory() + e.pathBytes + int64(len(r.followed))*followedMemory
@@ -70,9 +73,16 @@ func newFullResult(q Query, root *record) *fullResult {
 func (q Query) Result(t *Tree) *Result {
 	at := t.root.descend(q.at)
 	if !q.shape.incremental(at) {
-		return &Result{query: q, full: newFullResult(q, t.root)}
+		return &Result{query: q, full: newFullResult(q, t.root, MaxAfreshWork)}
 	}
 	return &Result{query: q, root: newPart(q.shape, at), checked: t.Revision()}
+}
+
+// UnlimitedResult is like [Query.Result], but always evaluates q in full, and is not limited by [MaxAfreshWork].
+//
+// It is exported for gstate's own packages.
+func (q Query) UnlimitedResult(t *Tree) *Result {
+	return &Result{query: q, full: newFullResult(q, t.root, math.MaxInt)}
 }
 
 // Next returns the result of the same query for the tree new. The receiver must be

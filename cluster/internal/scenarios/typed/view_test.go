@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/cluster/internal/testhook"
 	"example.com/gstate/tree"
 )
 
@@ -117,9 +118,7 @@ func TestViewThatPanicsGetsTheSameStepAgain(t *testing.T) {
 	})
 }
 
-// TestViewStaysWhileItsQueryLooksAtTooMuch also checks that the view resumes once the query is
-// within the limit again.
-func TestViewStaysWhileItsQueryLooksAtTooMuch(t *testing.T) {
+func TestViewFollowsBeyondTheWorkLimitOfWatches(t *testing.T) {
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
 		node := v.Nodes[v.Leader()]
 		links, big := map[string]any{}, map[string]any{}
@@ -133,18 +132,41 @@ func TestViewStaysWhileItsQueryLooksAtTooMuch(t *testing.T) {
 		}
 		set("links", map[string]any{"0": links["0"]})
 		set("big", big)
-		view := cluster.NewView(node, scenarios.ParseQuery(t, `{"links":{"_":{"_":1}}}`), func(_ int, e cluster.Event) int {
+		calls := 0
+		view := cluster.NewView(node, scenarios.ParseQuery(t, `{"links":{"_":{"_":1}}}`), func(_ int, e cluster.Event) (leaves int) {
+			calls++
 			lists, _ := e.Value.Get("links")
-			return lists.Len()
+			for _, list := range lists.Elements() {
+				leaves += list.Len()
+			}
+			return leaves
 		})
 		defer view.Close()
-		get := func() string { return fmt.Sprint(view.Get()) }
-		first := get()
+		want := func(leaves, reductions int) {
+			t.Helper()
+			got, revision := view.Get()
+			if got != leaves || revision != node.Tree().Revision() || calls != reductions {
+				t.Errorf("%d leaves at revision %d after %d calls; want %d at %d after %d", got, revision, calls, leaves, node.Tree().Revision(), reductions)
+			}
+		}
+		pinned := func() int64 {
+			bytes, _ := testhook.ComponentsOf(node).Account.Pinned()
+			return bytes
+		}
+		want(1100, 1)
+		set("last", map[string]any{"a": 1})
+		links["z"] = tree.LinkValue(tree.Path{"last"}) // an evaluation within the limit does not get this far
 		set("links", links)
-		tooMuch := get()
+		want(1100*1100+1, 2)
+		large := pinned()
+		set("unrelated", 1)
+		want(1100*1100+1, 2)
+		set("last", map[string]any{"a": 1, "b": 2})
+		want(1100*1100+2, 3)
 		set("big", map[string]any{"a": 1})
-		if last := get(); first != "1 2" || tooMuch != first || last != "1100 4" {
-			t.Errorf("%q, %q while there is too much, and then %q", first, tooMuch, last)
+		want(1100+2, 4)
+		if small := pinned(); large < 1100*1100 || small > large/10 {
+			t.Errorf("the view counts as %d bytes beyond the limit, and as %d within it", large, small)
 		}
 	})
 }
