@@ -42,8 +42,8 @@ type Member struct {
 
 // Members returns the members in the latest committed configuration known to this
 // node, in the order in which they joined. It does not contact other members.
-// A restarted node learns only from a leader whether the last change in its log was
-// committed, and omits that change until then.
+// A member that has crashed just after a change, and restarts without a quorum, can omit
+// that change until it reaches a leader.
 func (n *Node) Members() []Member {
 	configuration, _, _ := n.members.Committed()
 	leader, _, _ := n.leaders.Current()

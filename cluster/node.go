@@ -147,8 +147,9 @@ type part interface {
 // caught up, local reads wait or fail with [ErrNotReady]; see [Node.ReadLocal].
 //
 // A member with stored state waits for up to 5 s to catch up, so that [Node.Tree] has its earlier writes. It does not
-// wait once it finds that no quorum is running, so one goroutine can open several members. With
-// Config.ServeWithoutQuorum, it loads its stored state if it does not catch up or ctx is done.
+// wait once it finds that no quorum is running, so one goroutine can open several members. If the wait ends without a
+// leader, Open loads the stored state for Tree. With Config.ServeWithoutQuorum, it does so whenever the member has not
+// caught up, and the other local reads serve that state too.
 //
 // With [Config].Dev, Open needs no other setting and blocks until the node is ready:
 //

@@ -68,11 +68,16 @@ func startMember(ctx context.Context, n *Node, known fsm.Level) error {
 	o.tasks.Go(n.refreshNames)
 	o.tasks.MarkStarted()
 	o.log.Info("member started", "id", cfg.ID, "cluster", o.identity.Initial().ClusterID, "address", o.transport.Addr())
-	if !cfg.Dev && !cfg.ServeWithoutQuorum && o.hadEntries {
-		o.awaitRestart(ctx)
-	} else if !cfg.Dev {
+	var err error
+	switch {
+	case cfg.Dev:
+		err = o.awaitDev(ctx)
+	case o.hadEntries && !cfg.ServeWithoutQuorum:
+		err = o.awaitRestart(ctx)
+	default:
 		o.awaitSoleVoter(ctx)
-	} else if err := o.awaitDev(ctx); err != nil {
+	}
+	if err != nil {
 		return errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), o.Close())
 	}
 	return nil

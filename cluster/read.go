@@ -17,8 +17,13 @@ import (
 // node, but may lag behind other nodes; use [Node.Read] for a linearizable read.
 //
 // A member that restarts in a working cluster has caught up when [Open] returns, unless that takes
-// more than 5 s. Until a node has caught up, the tree is an earlier committed revision, which can be
-// empty. [Node.WaitReady] waits for that moment, and [Node.ReadLocal] fails before it.
+// more than 5 s. Until a node has caught up, the tree is an earlier committed revision.
+// [Node.WaitReady] waits for that moment, and [Node.ReadLocal] fails before it.
+//
+// A member that restarts without a quorum has its stored state: after a clean stop, all that it had applied, and after a
+// crash of its process, all but about the last second. After a power loss, the state is as recent as the operating
+// system's last flush. A member without a data directory has only its last snapshot, unless it has
+// [Config].ServeWithoutQuorum or runs in package clustertest.
 func (n *Node) Tree() *tree.Tree { return n.applied.Tree() }
 
 // ReadLocal is like [Node.Tree], but fails with [ErrNotReady] until the node has
@@ -36,7 +41,7 @@ func (n *Node) Tree() *tree.Tree { return n.applied.Tree() }
 //   - [Node.Backup] waits up to [Config].LeaderWait, and then fails with ErrNotReady.
 //   - [View.Get] waits until the node has caught up, or the view or the node is closed.
 //   - [Node.Tree], [Node.Eval], [Node.Lease], [Node.Quotas] and [Node.Settings] cannot fail and never wait. They show
-//     an earlier committed revision, which can be empty.
+//     an earlier committed revision, which is empty on a new member.
 //
 // With [Config].ServeWithoutQuorum, if a restarted member cannot catch up during Open, ReadLocal, the
 // other local reads and watches start from its stored state, which may be old.

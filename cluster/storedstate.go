@@ -30,19 +30,24 @@ func (o *opener) catchUpOrReplay(ctx context.Context) error {
 	if caughtUp || o.Err() != nil { // Node.Err reports a failure, as it does without the option
 		return nil
 	}
-	var complete bool
-	err := o.survivingGoexit(func() (err error) {
-		complete, err = o.applier.Replay()
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("replaying the log: %w", err)
-	}
+	complete, err := o.replay()
 	if complete {
 		o.hasStoredState.Store(true)
 		o.log.Info("serving the stored state until this member has caught up", "revision", o.Tree().Revision())
 	}
-	return nil
+	return err
+}
+
+// replay applies the log up to the commit mark, and reports whether the state has reached it.
+func (o *opener) replay() (complete bool, err error) {
+	err = o.survivingGoexit(func() (err error) {
+		complete, err = o.applier.Replay()
+		return err
+	})
+	if err != nil {
+		return false, fmt.Errorf("replaying the log: %w", err)
+	}
+	return complete, nil
 }
 
 func (o *opener) leaderlessWait() time.Duration { return min(o.cfg.ElectionTimeout, maxLeaderlessWait) }

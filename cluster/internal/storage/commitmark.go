@@ -30,6 +30,11 @@ const (
 // keyCommitMark holds the commit mark of a node without a data directory.
 var keyCommitMark = []byte("CommitMark")
 
+// unflushedStore is a stable store that can write without a flush, as the disks of package clustertest can.
+type unflushedStore interface {
+	SetUnflushed(key, value []byte) error
+}
+
 // CommitMark stores which entry a member applied last, because Raft does not store its commit index.
 //
 // The mark is saved in the background and apart from the log, so it can be old, damaged, or left over from
@@ -38,7 +43,7 @@ var keyCommitMark = []byte("CommitMark")
 type CommitMark struct {
 	stores *Stores
 	dir    string
-	// durable is set if the member relies on the mark. Otherwise the mark must not cost an fsync.
+	// durable is set if the member serves reads from the marked state. Otherwise the mark must not cost an fsync.
 	durable bool
 	log     hclog.Logger
 	// found is the entry that was marked at the start. Its index is 0 if there was none.
@@ -141,11 +146,15 @@ func (m *CommitMark) read() ([]byte, error) {
 }
 
 func (m *CommitMark) write(mark []byte) error {
-	switch stable := m.stores.stable; {
+	stable := m.stores.stable
+	unflushed, mayOmitFlush := stable.StableStore.(unflushedStore)
+	switch {
 	case m.dir != "":
 		return m.writeFile(mark)
 	case m.durable:
 		return stable.sticky.guard(func() error { return stable.StableStore.Set(keyCommitMark, mark) })
+	case mayOmitFlush:
+		return unflushed.SetUnflushed(keyCommitMark, mark)
 	}
 	return nil
 }

@@ -113,6 +113,16 @@ func (m *mount) Set(key, value []byte) error {
 	return m.write(func() error { return m.InmemStore.Set(key, value) })
 }
 
+// SetUnflushed is like Set without the flush delay. The write of a killed node is lost without an error.
+func (m *mount) SetUnflushed(key, value []byte) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.ctx.Err() != nil {
+		return nil
+	}
+	return m.InmemStore.Set(key, value)
+}
+
 func (m *mount) SetUint64(key []byte, value uint64) error {
 	return m.write(func() error { return m.InmemStore.SetUint64(key, value) })
 }
