@@ -101,11 +101,12 @@ func (g Group[T]) FindFrom(t *tree.Tree, search Search) (Page[T], error) {
 }
 
 func findInGroup[T any](g groupHandle, t *tree.Tree, search Search, indexes []tree.Index) (Page[T], error) {
-	items, next, err := tree.FindInGroup[T](t, g.entries, tree.Search(search), indexes...)
+	items, next, err := tree.FindInGroup[T](t, g.entries, search.inTree(), indexes...)
 	if err != nil {
 		return Page[T]{}, g.failed("find", t.Revision(), err)
 	}
-	return newPage(t, items, next, func(item tree.Item) (Entry[T], error) { return groupEntry[T](g, t, g.entries.Key(item), item) })
+	next, lowest := search.continued(g.node, t.Revision(), next)
+	return newPage(lowest, items, next, func(item tree.Item) (Entry[T], error) { return groupEntry[T](g, t, g.entries.Key(item), item) })
 }
 
 // AddIndex indexes the entries by one or more fields. It blocks, costs and fails as [Map.AddIndex] does.

@@ -25,11 +25,14 @@ type Page[T any] struct {
 	// Entries lists the matches, in order.
 	Entries []Entry[T]
 	// Next is the cursor for [Search.After], or "" if no further entry matches. It is safe in a URL, works on
-	// any node and does not expire. It contains the last entry's key and sort field, unencrypted.
+	// any node and does not expire. It contains the last entry's key and sort field, and Revision, unencrypted.
 	Next string
-	// Revision is the revision that was searched. To follow the changes after a list, read all its pages from one tree
-	// with FindFrom, and pass this revision to [Since]. If the pages have different revisions, resume from the lowest with
-	// [EveryChange]. In a transaction it is [Tx.Revision].
+	// Revision is the lowest revision that was searched for this page and the earlier pages of its list. To follow the
+	// changes after a list, pass that of the last page to [Map.Watch] or [Map.WatchWhere] with [Since]. A search in a
+	// transaction counts as [Tx.Revision].
+	//
+	// The earlier pages count only if Search.After has their revision. It lacks that if it is the cursor of a row of
+	// [Map.SearchQuery], or if a node has made it below feature level 10.
 	Revision uint64
 }
 
@@ -62,7 +65,7 @@ func (m Map[T]) Find(search Search) (Page[T], error) {
 	if err != nil {
 		return Page[T]{}, err
 	}
-	return findInMap[T](m.entries, t, search, indexes)
+	return findInMap[T](m.entries, t, t.Revision(), search, indexes)
 }
 
 // readIndexed is like readLocalFor, but returns the node's indexes too, and prefers the tree that they describe.
@@ -79,7 +82,7 @@ func (n *Node) readIndexed(path tree.Path) (*tree.Tree, []tree.Index, error) {
 // from [Node.TreeAt] to search the past. Using an index then also takes time in proportion to the entries
 // that have changed since t.
 func (m Map[T]) FindFrom(t *tree.Tree, search Search) (Page[T], error) {
-	return findInMap[T](m.entries, t, search, indexesOf(m.entries.node))
+	return findInMap[T](m.entries, t, t.Revision(), search, indexesOf(m.entries.node))
 }
 
 // indexesOf returns the indexes of a node, which may be nil: like AllFrom, FindFrom needs no node.
@@ -90,20 +93,22 @@ func indexesOf(node *Node) (indexes []tree.Index) {
 	return indexes
 }
 
-func findInMap[T any](m mapHandle, t *tree.Tree, search Search, indexes []tree.Index) (Page[T], error) {
+// findInMap searches t, which has the committed writes up to revision.
+func findInMap[T any](m mapHandle, t *tree.Tree, revision uint64, search Search, indexes []tree.Index) (Page[T], error) {
 	if _, err := m.item(t); err != nil {
 		return Page[T]{}, err
 	}
-	items, next, err := tree.Find[T](t, m.path, tree.Search(search), indexes...)
+	items, next, err := tree.Find[T](t, m.path, search.inTree(), indexes...)
 	if err != nil {
 		return Page[T]{}, m.failed("find", t.Revision(), err)
 	}
-	return newPage(t, items, next, func(item tree.Item) (Entry[T], error) { return mapEntry[T](m, t, item.Key(), item) })
+	next, lowest := search.continued(m.node, revision, next)
+	return newPage(lowest, items, next, func(item tree.Item) (Entry[T], error) { return mapEntry[T](m, t, item.Key(), item) })
 }
 
-// newPage decodes the items that a search of t has found. The error is that of the first item that cannot be decoded.
-func newPage[T any](t *tree.Tree, items []tree.Item, next string, decode func(tree.Item) (Entry[T], error)) (page Page[T], err error) {
-	page = Page[T]{Entries: make([]Entry[T], 0, len(items)), Next: next, Revision: t.Revision()}
+// newPage decodes the items that a search has found. The error is that of the first item that cannot be decoded.
+func newPage[T any](revision uint64, items []tree.Item, next string, decode func(tree.Item) (Entry[T], error)) (page Page[T], err error) {
+	page = Page[T]{Entries: make([]Entry[T], 0, len(items)), Next: next, Revision: revision}
 	for _, item := range items {
 		if entry, failure := decode(item); failure == nil {
 			page.Entries = append(page.Entries, entry)

@@ -28,10 +28,9 @@ import (
 // for up to [Config.LeaderWait].
 func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
 	view, indexes := m.entries.viewIn(tx)
-	query, subtrees := tree.FindReads[T](view, m.entries.path, tree.Search(search), indexes...)
+	query, subtrees := tree.FindReads[T](view, m.entries.path, search.inTree(), indexes...)
 	m.entries.addReads(tx, view, query, subtrees)
-	page, err := findInMap[T](m.entries, view, search, indexes)
-	page.Revision = tx.committed
+	page, err := findInMap[T](m.entries, view, tx.committed, search, indexes)
 	for i := range page.Entries {
 		if entry := &page.Entries[i]; entry.Revision > tx.committed {
 			entry.Revision = 0 // the cluster may give the view's revision to another write

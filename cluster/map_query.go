@@ -35,7 +35,7 @@ func (g Group[T]) Query(where tree.Condition) (tree.Query, error) {
 // missing, and an entry that Find cannot decode is included. Rows have a cursor only if the search has a limit. Pass
 // that of the last row as [Search].After to get the next page. A page with fewer rows than the limit is the last.
 // To know whether a full page has a successor, ask for one row more than you show.
-// The cursors are those of [Page].Next, and contain the row's key and sort field.
+// A cursor contains the row's key and sort field, but no revision. Find accepts it too, and SearchQuery accepts [Page].Next.
 //
 // [tree.Query.Select] can narrow the values and lower the limit. It fails if the rows of a page would then lack the sort field.
 // The query works only in this process: a condition, [Tx.Query] and the HTTP API refuse it with [ErrInvalid].
@@ -44,7 +44,7 @@ func (g Group[T]) Query(where tree.Condition) (tree.Query, error) {
 // Compare, or if only the stored entries could show that a MarshalJSON method writes a field. Times and durations
 // are supported. To search by a decimal, store it also as a number. SearchQuery reads no data and does not block.
 func (m Map[T]) SearchQuery(search Search) (tree.Query, error) {
-	return m.entries.checkQuery(tree.SearchQueryFor[T](tree.ChildrenOf(m.entries.path), tree.Search(search)))
+	return m.entries.checkQuery(tree.SearchQueryFor[T](tree.ChildrenOf(m.entries.path), search.inTree()))
 }
 
 // CountQuery returns a query for the number of entries that [Map.Find] would select with the condition.
@@ -55,7 +55,7 @@ func (m Map[T]) CountQuery(where tree.Condition) (tree.Query, error) {
 
 // SearchQuery is like [Map.SearchQuery] for the entries of the group. The key of a row is the entry's whole path, as in [Group.Find].
 func (g Group[T]) SearchQuery(search Search) (tree.Query, error) {
-	return g.handle.checkQuery(tree.SearchQueryFor[T](g.handle.entries, tree.Search(search)))
+	return g.handle.checkQuery(tree.SearchQueryFor[T](g.handle.entries, search.inTree()))
 }
 
 // CountQuery is like [Map.CountQuery] for the entries of the group.

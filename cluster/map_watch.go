@@ -46,6 +46,11 @@ type MapChange[T any] struct {
 // event does not depend on the number of unchanged entries, unless the consumer reads
 // the members of Event.Value.
 //
+// With [Since], the events up to the one with Synced set list every entry that has changed since that revision.
+// An entry that has changed back, or was put and deleted again, therefore causes an earlier event with the state in
+// between. That corrects a list whose pages were read at different revisions. It covers the revisions that this node
+// has when the watch starts, so if the pages come from a node that may be ahead, call [Node.Read] first.
+//
 // An entry that cannot be decoded as a T is treated as absent. The iterator first
 // yields an error that matches [ErrWrongKind] and names the entry, together with
 // the event without Changes, and then yields the event itself. The same happens if
@@ -151,6 +156,7 @@ type entryIteration struct {
 	// selects is the compiled form of where, from the first event on.
 	selects func(tree.Item) (bool, error)
 	quiet   quietEvents
+	undone  undoDetector
 }
 
 // partial reports whether the subtree can have more than the watched entries.
@@ -172,7 +178,14 @@ func (w *entryIteration) run(ctx context.Context, options []WatchOption, events 
 	for _, option := range options {
 		option(&w.quiet.options)
 	}
+	if w.quiet.options.resume {
+		undoes := func(before, after tree.Item) bool { return w.undoes(events, before, after) }
+		options = append(slices.Clip(options), func(o *watchOptions) { o.undoes = undoes })
+	}
 	for event, err := range w.node.Watch(ctx, tree.Subtree(w.entries.Root()), options...) {
+		if event.Synced {
+			w.undone = undoDetector{} // it holds past items
+		}
 		whole := event.Reset || event.before == nil
 		var listed bool
 		var failures []error

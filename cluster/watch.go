@@ -149,6 +149,9 @@ type watchOptions struct {
 	pastGuard          func(reads []tree.Path) error
 	// entries is the route of a typed watch's filter, or nil.
 	entries *tree.Route
+	// undoes, if not nil, gets the subtree around each change that a coalescing watch has missed since the revision of
+	// Since. It reports whether an event must precede that change.
+	undoes func(before, after tree.Item) bool
 	// milestones requests further progress events, and may be nil.
 	milestones *nodehook.Milestones
 }
@@ -172,6 +175,7 @@ func EndWhenSlow() WatchOption {
 // revision. With [EveryChange] it then replays each later change; otherwise it
 // yields the current result as one event, which may have no changes. If the history
 // does not reach back that far on any member, the first event has Reset set.
+// A watch of a [Map] or a [Group] can yield more events first; see [Map.Watch].
 //
 // If after 5 seconds a quorum confirms that the cluster has not reached the revision, the
 // first event has RolledBack and Reset set. Use [SincePosition] to detect a rollback even

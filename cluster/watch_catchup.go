@@ -50,6 +50,12 @@ func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, curren
 		if w.subscriber.Narrowed() {
 			synced.before = w.query.Result(replayer.Whole(current))
 		}
+		synced.before, err = w.replayUndone(ctx, replayer, latest, current, synced.before)
+		if errors.Is(err, ErrCompacted) {
+			return replayer.Await(func() error { return w.reset(Event{Synced: true}, err) })
+		} else if err != nil {
+			return err
+		}
 		return replayer.Await(func() error { return w.emit(synced, latest, revision) })
 	}
 	w.result = watch.NewLastResult(replayer.Result())
@@ -60,6 +66,30 @@ func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, curren
 	}
 	replayer.Close()
 	return w.emit(synced, latest, revision)
+}
+
+// replayUndone yields the events that watchOptions.undoes requests on the way to latest, the result for current. For a
+// narrowed subscriber, whole is the subtree at the start, and replayUndone returns that of the last event.
+func (w *watchLoop) replayUndone(ctx context.Context, replayer *watch.Replayer, latest *watch.LastResult, current *tree.Tree, whole *tree.Result) (*tree.Result, error) {
+	if w.options.undoes == nil {
+		return whole, nil
+	}
+	goal := watch.Goal{Query: w.query, Revision: current.Revision(), Result: latest.Load(), Trees: w.subscriber.Narrowed(), Coalesced: true}
+	previous := watch.Step{Result: replayer.Result()}
+	err := replayer.Replay(ctx, goal, func(step watch.Step) error {
+		last := previous
+		previous = step
+		if !w.options.undoes(last.Result.Item(), step.Result.Item()) {
+			return nil
+		}
+		e := Event{before: whole}
+		if last.After != nil {
+			whole = w.query.Result(replayer.Complete(last.After, current))
+			e.result = whole
+		}
+		return w.emit(e, watch.NewLastResult(last.Result), step.Revision-1)
+	})
+	return whole, err
 }
 
 // authorizePast calls the GuardHistory callback for what result reads.

@@ -186,8 +186,12 @@ func (r *routeTrial) typed(where tree.Condition, every bool, options ...WatchOpt
 	if r.nested {
 		w.entries, _ = tree.ParseGroup("all.*.apps")
 	}
+	synced := false
 	return pull(r.node, watchEntries[any](r.t.Context(), w, pullOptions(every, options)), func(e MapEvent[any]) (Event, string) {
-		text := fmt.Sprint(e.Whole, e.Changes, e.value())
+		text := fmt.Sprint(e.Whole, e.Changes)
+		if synced = synced || e.Synced; synced || every { // a routed watch does not replay the other entries for an undone change
+			text += fmt.Sprint(e.value())
+		}
 		if every && !e.Synced {
 			text += fmt.Sprint(e.Reasons, e.Event.Changes())
 		}

@@ -112,8 +112,10 @@ func (r *Replayer) evaluate(ctx context.Context, query tree.Query) error {
 func (r *Replayer) Result() *tree.Result { return r.result }
 
 // Whole returns a tree that has the past entries of the route. The other entries are past too, or as in current.
-func (r *Replayer) Whole(current *tree.Tree) *tree.Tree {
-	past := r.draft.Tree()
+func (r *Replayer) Whole(current *tree.Tree) *tree.Tree { return r.Complete(r.draft.Tree(), current) }
+
+// Complete is like Whole for a tree of an earlier Step.
+func (r *Replayer) Complete(past, current *tree.Tree) *tree.Tree {
 	if !r.span.listed {
 		return past
 	}
@@ -199,6 +201,8 @@ type Goal struct {
 	Values bool
 	// Trees requests Step.Before and Step.After.
 	Trees bool
+	// Coalesced reports that an event can span several changes. The caller has reserved its memory with Skip.
+	Coalesced bool
 }
 
 // Replay calls each with the changes up to goal, until that returns an error. It may skip changes
@@ -263,7 +267,10 @@ func (r *Replayer) replay(ctx context.Context, goal Goal, each func(Step) error)
 			t := transition{r.result, step.Result, !step.Result.Equal(r.result)}
 			step.Seen = slices.DeleteFunc(step.Seen, func(gone fsm.Expelled) bool { return !t.sees(tree.NewRemoval(gone.Path, before, after)) })
 		}
-		if r.deltas.Shrink(0); !r.session.Live && step.Concerned && changeBytes(change) >= largeChange {
+		if !goal.Coalesced {
+			r.deltas.Shrink(0)
+		}
+		if !goal.Coalesced && !r.session.Live && step.Concerned && changeBytes(change) >= largeChange {
 			if err := r.reserveDeltas(ctx, step.Result, func() int64 { return changeBytes(change) * deltaGrowth }); err != nil {
 				return false, err
 			}
