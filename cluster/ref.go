@@ -175,9 +175,9 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 // changed: stored fields that T lacks remain, and absent fields remain absent.
 //
 // An element of an array that change edits is written whole. Embed [tree.Unknown] in its type, so that it
-// carries the fields that the type lacks. Otherwise, while any element has such fields, change can only add,
-// remove and move elements, which are recognized by equal content. Update then fails with [ErrInvalid] if
-// change edits or replaces an element, both adds and removes some, or leaves in doubt which of two equal ones is which.
+// carries the fields that the type lacks. Otherwise an element that has such fields is recognized by equal content.
+// Update fails with [ErrInvalid] if change edits or replaces such an element, or leaves in doubt which of two equal ones
+// is which. It also fails if change moves or removes such an element while it edits another, or both adds and removes some.
 //
 // Those rules also apply in two cases where tree.Unknown cannot help. If a MarshalJSON or UnmarshalJSON method converts
 // the element, or a value that contains it, with encoding/json, declare each stored field without omitempty, including

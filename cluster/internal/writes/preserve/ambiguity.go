@@ -70,17 +70,17 @@ func (p *pairing) atRiskInArray(stored tree.Value, known, written []tree.Value, 
 		if len(s.stored) > len(known) && slices.ContainsFunc(s.stored, isParent) {
 			return &hidden{remedy: remedyForTail}
 		}
-		return p.hiddenInElements(s.stored, make([]tree.Value, len(s.stored)), at)
+		return p.hiddenInElements(s.stored, make([]tree.Value, len(s.stored)), at, func(int) bool { return false })
 	}
 	origin := p.origins(known, written)
-	kept, appended := 0, len(written) >= len(known)
+	kept, moved, appended := 0, false, len(written) >= len(known)
 	reordered := places{}
 	for i, j := range origin {
 		appended = appended && (i >= len(known) || i == j)
 		if j == none {
 			continue
 		}
-		kept++
+		kept, moved = kept+1, moved || i != j
 		if !p.Reorders && !rewrites { // the pair is equal, and stays as it is stored
 			continue
 		}
@@ -92,24 +92,29 @@ func (p *pairing) atRiskInArray(stored tree.Value, known, written []tree.Value, 
 	}
 	// One element is gone and another is new. That is an edit or a replacement, which look the same.
 	edited := kept < len(known) && kept < len(written)
+	// An element that has moved may be another one that was edited, as when all ranks go up by 1.
+	stays := func(j int) bool { return j < len(origin) && origin[j] == j }
 	if edited || len(reordered) > 0 {
-		h := p.hiddenInElements(s.of, known, at)
-		if h == nil || edited || !p.Varies(reordered) {
+		h := p.hiddenInElements(s.of, known, at, func(j int) bool { return stays(j) && known[j].Equal(written[j]) })
+		if h != nil && len(reordered) > 0 && p.Varies(reordered) { // the other orders are no edits
+			h = p.hiddenInElements(s.of, known, at, func(j int) bool { return stays(j) || !edited })
+		}
+		if h != nil {
 			return h
 		}
 	}
 	if appended {
 		return nil
 	}
-	return p.hiddenInTwins(s.of, known, written, at)
+	return p.hiddenInTwins(s.of, known, written, at, func(j int) bool { return stays(j) && !moved }) // a sort can exchange twins
 }
 
 // hiddenInTwins returns hidden content of an element that equal content cannot identify, or nil. Such an element has
-// a twin that is stored differently, or the change has added one.
-func (p *pairing) hiddenInTwins(stored, known, written []tree.Value, at string) *hidden {
+// a twin that is stored differently, and one of them is not safe. Or the change has added a twin.
+func (p *pairing) hiddenInTwins(stored, known, written []tree.Value, at string, safe func(int) bool) *hidden {
 	type twins struct {
 		first, before, after int
-		differ               bool
+		differ, unsafe       bool
 	}
 	groups, keys := make(map[uint64]twins, len(known)), make([]uint64, len(known))
 	for j, element := range known {
@@ -120,6 +125,7 @@ func (p *pairing) hiddenInTwins(stored, known, written []tree.Value, at string) 
 		}
 		group.before++
 		group.differ = group.differ || exists && !stored[j].Equal(stored[group.first])
+		group.unsafe = group.unsafe || !safe(j)
 		groups[keys[j]] = group
 	}
 	for _, element := range written {
@@ -130,7 +136,7 @@ func (p *pairing) hiddenInTwins(stored, known, written []tree.Value, at string) 
 	}
 	for j, key := range keys {
 		group := groups[key]
-		if isParent(known[j]) && (group.after > group.before || group.after > 0 && group.differ) {
+		if isParent(known[j]) && (group.after > group.before || group.after > 0 && group.differ && group.unsafe) {
 			h := p.hiddenIn(stored[j], known[j], at)
 			if h != nil {
 				return h.under(strconv.Itoa(j))
@@ -140,10 +146,11 @@ func (p *pairing) hiddenInTwins(stored, known, written []tree.Value, at string) 
 	return nil
 }
 
-// hiddenInElements returns hidden content of any element, or nil. A leaf has none: an edit replaces all of it.
-func (p *pairing) hiddenInElements(stored, known []tree.Value, at string) *hidden {
+// hiddenInElements returns hidden content of an element whose index is not safe, or nil. A leaf has none: an edit
+// replaces all of it.
+func (p *pairing) hiddenInElements(stored, known []tree.Value, at string, safe func(int) bool) *hidden {
 	for j, element := range stored {
-		if !isParent(element) {
+		if !isParent(element) || safe(j) {
 			continue
 		}
 		h := p.hiddenIn(element, known[j], at)

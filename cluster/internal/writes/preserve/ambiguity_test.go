@@ -80,7 +80,6 @@ func TestAnAmbiguousEditIsRefusedOnlyIfContentIsHidden(t *testing.T) {
 		{"an unknown empty object", `[{"name":"anna","x":{}}]`, replace, `refused: 0.x`},
 		{"a zero with the name of an omitted field elsewhere", `[{"name":"anna","home":{"city":"c","age":0}}]`, replace, `refused: 0.home.age`},
 		{"an unknown field in an omitted struct", `[{"name":"anna","home":{"x":0}}]`, replace, `refused: 0.home.x`},
-		{"an unknown field of another element", `[{"name":"a"},{"name":"b","x":1}]`, replace, `refused: 1.x`},
 		{"omitted fields", `[{"name":"a","age":0,"ends":[],"home":{"city":""},"since":"0001-01-01T00:00:00Z"}]`, replace, `[{"name":"carl"}]`},
 		{"another spelling", `[{"NAME":"a","AGE":0}]`, replace, `[{"name":"carl"}]`},
 		{"a removal and an addition", two, func(list []person) []person { return append(list[1:], person{Name: "c"}) }, `refused: 0.x`},
@@ -107,6 +106,35 @@ func TestAnAmbiguousEditIsRefusedOnlyIfContentIsHidden(t *testing.T) {
 	expect(t, "a Go array that is too short", `[[1,2,3]]`, func(v [][2]int) [][2]int { v[0][0]++; return v }, `refused: "0.2"; let the Go type read`)
 	expect(t, "the other direction of a route", `{"list":[{"name":"a","ends":[1,2],"x":1}]}`,
 		func(r besideMethod) besideMethod { r.List[0].Ends = []int{2, 1}; return r }, `refused: list.0.x`)
+}
+
+func TestAnEditBesideAnUnchangedElementWithUnknownFieldsPasses(t *testing.T) {
+	rename := func(list []person) []person { list[0].Name = "carl"; return list }
+	const beside = `[{"name":"a"},{"name":"b","x":1}]`
+	for _, c := range []struct {
+		name, stored string
+		change       func([]person) []person
+		want         string
+	}{
+		{"an edit", beside, rename, `[{"name":"carl"},{"name":"b","x":1}]`},
+		{"an edit and an addition", beside, func(l []person) []person { return append(rename(l), person{Name: "d"}) },
+			`[{"name":"carl"},{"name":"b","x":1},{"name":"d"}]`},
+		{"an edit and a later removal", `[{"name":"a"},{"name":"b","x":1},{"name":"c"}]`, func(l []person) []person { return rename(l)[:2] },
+			`[{"name":"carl"},{"name":"b","x":1}]`},
+		{"twins", `[{"name":"a"},{"name":"b","x":1},{"name":"b","x":2}]`, rename, `[{"name":"carl"},{"name":"b","x":1},{"name":"b","x":2}]`},
+		{"another order inside an element", `[{"name":"a","ends":[1,2]},{"name":"b","x":1}]`, func(l []person) []person { slices.Reverse(l[0].Ends); return l },
+			`[{"name":"a","ends":[2,1]},{"name":"b","x":1}]`},
+		{"edits that look like a move", `[{"name":"a","age":1},{"name":"a","age":2,"x":1}]`, func(l []person) []person { l[0].Age++; l[1].Age++; return l },
+			`refused: 1.x`},
+		{"an edit that makes a twin", beside, func(l []person) []person { l[0].Name = "b"; return l }, `refused: 1.x`},
+		{"an edit of a twin", `[{"name":"b"},{"name":"b","x":1}]`, rename, `refused: 1.x`},
+	} {
+		expect(t, c.name, c.stored, c.change, c.want)
+		expect(t, c.name+" beside a JSON method", `{"list":`+c.stored+`}`, func(r besideMethod) besideMethod {
+			r.List = c.change(r.List)
+			return r
+		}, inRecord(c.want))
+	}
 }
 
 // besideMethod is a type for which MayReorder is true.
@@ -268,9 +296,17 @@ func TestNoEditOfAnArrayMisplacesOrDropsAnUnknownField(t *testing.T) {
 		adds := slices.Contains(steps, stepAppend) || slices.Contains(steps, stepInsert) || len(steps) > len(before)
 		mustPass := !hides || slices.Max(steps) == stepAppend ||
 			!twins && slices.Max(steps) < stepEdit && !(adds && slices.Contains(steps, stepRemove))
+		// stays reports whether every element with unknown fields seems to have kept its index.
+		stays := true
+		for i, e := range before {
+			stays = stays && (e.Admin == nil && e.Quota == nil || i < len(after) && after[i].visible == e.visible)
+		}
+		mustPass = mustPass || stays && !twins
 		// A type that lacks the fields cannot see that twins have changed places.
-		invisible := twins && slices.Contains(steps, stepShuffle) && len(after) >= len(before) &&
-			slices.EqualFunc(before, after[:len(before)], func(a, b newer) bool { return a.visible == b.visible })
+		invisible := twins && slices.Contains(steps, stepShuffle)
+		for i, e := range after {
+			invisible = invisible && (i < len(before) && e.visible == before[i].visible || !distinct[e.visible])
+		}
 
 		for kind, merge := range merges {
 			got, err := edit(t, merge, stored, func(l []carrying) []carrying { return applySteps(l, seed, steps) })
