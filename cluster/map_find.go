@@ -50,8 +50,9 @@ type Page[T any] struct {
 //     A string field in RFC 3339 form compares as an instant.
 //   - A field inside an interface or a [tree.Value] counts as null if it is not stored.
 //   - A non-numeric type with a marshal method, such as a decimal, needs a method Compare, Cmp, Less or LessThan for
-//     an order or an inequality. Without one, Equals compares the stored form.
-//   - Search a struct that has a MarshalJSON method by the names that it stores.
+//     an order or an inequality. Without one, Equals compares the stored form. An array of bytes, such as a UUID, needs no such method.
+//   - Search a struct that has a JSON method by the names that it stores. A time or a number that the method stores as a
+//     text has an order only if the texts sort as the values do, as ISO dates do.
 //
 // In key order, Find visits entries until the page is full. For another order it visits all entries,
 // unless an index serves the search; see [Map.AddIndex].

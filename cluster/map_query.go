@@ -8,8 +8,10 @@ import "example.com/gstate/tree"
 //	query, err := rooms.Query(tree.FieldAt("members", user).Equals(true))
 //
 // The entries omit the stored fields that [Map.Get] would ignore, at any depth. Maps keep their keys, and a value of
-// type any or of a type with a marshal or unmarshal method stays whole. A link in an entry is returned as it is, although
+// type any stays whole. A struct with a JSON method has the keys that it declares, and those that it writes after it has read
+// the entry; declare a former name that the method only reads. A link in an entry is returned as it is, although
 // the condition follows links as in Find. [tree.Query.Select] narrows the query further, and keeps its filter and omissions.
+// It can name a key that a method adds only if the method writes it for ordinary values, and without objects inside.
 // Conditions and the HTTP API get the query as JSON; see [tree.Query.MarshalJSON].
 //
 // Fields and values are checked against T, and a missing field has its zero value. The error matches [ErrInvalid] if
@@ -42,7 +44,8 @@ func (g Group[T]) Query(where tree.Condition) (tree.Query, error) {
 //
 // The error matches [ErrInvalid] if Find would reject the search or its cursor, if a field is compared by a method such as
 // Compare, or if only the stored entries could show that a MarshalJSON method writes a field. Times and durations
-// are supported. To search by a decimal, store it also as a number. SearchQuery reads no data and does not block.
+// are supported. So is an ID such as a UUID or a ULID: a type that consists of unsigned integers, and that its method, if
+// it has one, compares in order. To search by a decimal, store it also as a number. SearchQuery reads no data and does not block.
 func (m Map[T]) SearchQuery(search Search) (tree.Query, error) {
 	return m.entries.checkQuery(tree.SearchQueryFor[T](tree.ChildrenOf(m.entries.path), search.inTree()))
 }

@@ -36,12 +36,14 @@ type Search struct {
 //   - A string type, or a non-numeric type with a marshal method, is ordered by its method Compare, Cmp, Less or
 //     LessThan, which also decides whether two quoted numbers are equal. If a type with a marshal method has none,
 //     an order or an inequality on it fails with [ErrInvalid], as does a search in which the method panics.
+//     An array of bytes, such as a UUID, needs none, and is then ordered by its bytes.
 //
-// If a struct has a MarshalJSON method, Find calls it on sample values to learn which fields it stores unchanged.
+// If a struct has a MarshalJSON or MarshalJSONTo method, Find calls it on sample values to learn which fields it stores unchanged.
 // The rules above apply to those. Fields that the method converts or adds are compared in their stored form, and equal
 // false, 0 or "" where the method omits them. Such an omitted field sorts first and fails inequalities. A field for
 // which Find cannot make a sample that the method accepts counts as converted. Nothing is checked inside a map or
-// slice type that has the method.
+// slice type that has the method. If the method stores a time or a number as a text that sorts differently, such as
+// "Thu, 01 Jan 2026" or "10" before "9", an order or an inequality on that text fails with [ErrInvalid].
 //
 // In a struct with that method, a name that no sample and no child has is an error if it names a declared field that is
 // stored under another name, or if it is tested for equality with a zero value. Any other such name counts as null,

@@ -152,11 +152,11 @@ func (f typedField) ordered() (operand, error) {
 		return operand{}, f.errorf("which has no order; name a field inside it")
 	}
 	o := f.operand(f.quoted || p.duration || p.isBytes() || p.isNumeric() && p.unmarshal != byKind)
-	o.view.order = f.ownOrder()
+	o.view.order = f.sortOrder()
 	if o.view.order == nil && f.hasCustomForm() {
 		return operand{}, f.errorf("%w; give it the method Compare(%s) int, or use another field", errNoComparison, p.typ.Name())
 	}
-	return o, nil
+	return o, f.checkOrder()
 }
 
 // underlying returns the scalar or the bytes that a stored string decodes to, or else the string.

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // marshaledForm describes what the MarshalJSON method of a struct stores. The declaration cannot show that, because
@@ -17,6 +18,9 @@ type marshaledForm struct {
 	kept    map[string]fieldPlan // the fields that are stored as they would be without the method, by stored key
 	renamed []string             // the declared fields that are stored under other keys
 	absent  reflect.Value        // the struct that an empty object decodes to
+	keys    *writtenKeys         // the keys of all samples, at any depth
+	// misordered returns the result of findMisordered, which few searches need.
+	misordered func() map[string]reflect.Type
 }
 
 // succeeds reports whether f, which calls methods of a user's type, returns nil and does not panic.
@@ -30,7 +34,8 @@ func (p *typePlan) marshaledForm() *marshaledForm {
 	if m := p.form.Load(); m != nil {
 		return m
 	}
-	m := &marshaledForm{samples: map[string]Value{}, kept: map[string]fieldPlan{}, absent: reflect.New(p.typ).Elem()}
+	m := &marshaledForm{samples: map[string]Value{}, kept: map[string]fieldPlan{}, absent: reflect.New(p.typ).Elem(), keys: new(writtenKeys)}
+	m.misordered = sync.OnceValue(func() map[string]reflect.Type { return m.findMisordered(p) })
 	succeeds(func() error { return valueSource(objectOf(nil)).decode(p, m.absent, 0) })
 	m.zero = m.observe(p)
 	full := m.observe(p, p.fields...)
@@ -60,6 +65,7 @@ func (m *marshaledForm) observe(p *typePlan, set ...fieldPlan) Value {
 	if stored.Kind() != Object {
 		return Value{}
 	}
+	m.keys.add(stored)
 	for key, value := range stored.Members() {
 		if known, seen := m.samples[key]; !seen {
 			m.names = append(m.names, key)
@@ -130,6 +136,9 @@ type marshaledField struct {
 	// fails a search only if no record has the field either, and if mistaken is set or the search needs the zero value.
 	unknown  error
 	mistaken bool // the name contradicts how the samples store a declared field
+	// converter is the struct whose method converts or adds the field, or nil. inside is the field's path from there.
+	converter *typePlan
+	inside    Path
 }
 
 // enterMarshaled moves f to the field at the given depth of its path, inside the struct p.
@@ -147,6 +156,7 @@ func (f *typedField) enterMarshaled(p *typePlan, depth int) {
 		return
 	}
 	f.fieldPlan = untypedField()
+	f.marshaled.converter, f.marshaled.inside = p, f.stored.path[depth:]
 	sample, seen := m.samples[key]
 	i, declared := p.byName[key]
 	if depth == len(f.stored.path)-1 {

@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// typeOrder orders the stored values of a field as the field's Go type does. It belongs to one search.
+// typeOrder orders the stored values of a field as the field's Go type does. It belongs to one search, unless it comes from shared.
 type typeOrder struct {
 	plan *typePlan
 	// method compares two pointers to the type.
 	method  func(a, b reflect.Value) int
-	decoded map[string]reflect.Value // recent results of decode, because a sort compares each value many times
+	decoded map[string]reflect.Value // recent results of decode, because a sort compares each value many times; may be nil
 	err     error                    // set if a method of the type has panicked
 }
 
@@ -27,6 +27,23 @@ var errNoComparison = errors.New("whose stored form need not have the order of i
 func (f typedField) hasCustomForm() bool {
 	p := f.plan.pointee()
 	return (p.marshal == byJSONMethod || p.marshal == byTextMethod) && !f.quoted && !p.isNumeric() && !p.isDynamic()
+}
+
+// sortOrder is like ownOrder, but also orders an array of bytes that has no comparison method.
+func (f typedField) sortOrder() *typeOrder {
+	own, p := f.ownOrder(), f.plan.pointee()
+	if own == nil && f.hasCustomForm() && wrapsByteArray(p.typ) {
+		return &typeOrder{plan: p, method: naturalOrder, decoded: map[string]reflect.Value{}}
+	}
+	return own
+}
+
+// shared returns an equal order that is safe for concurrent use and cannot fail, or nil if there is none.
+func (o *typeOrder) shared() *typeOrder {
+	if !o.hasNaturalOrder() {
+		return nil
+	}
+	return &typeOrder{plan: o.plan, method: naturalOrder}
 }
 
 // ownOrder returns the order of the field's type, or nil if it has no comparison method or needs none.
@@ -93,7 +110,7 @@ func (o *typeOrder) decode(stored Value) reflect.Value {
 	if stored.Kind() == Null || !succeeds(func() error { return valueSource(stored).decode(o.plan, v.Elem(), 0) }) {
 		v = reflect.Value{}
 	}
-	if stored.Kind() == String {
+	if stored.Kind() == String && o.decoded != nil {
 		if len(o.decoded) >= maxDecoded {
 			clear(o.decoded)
 		}

@@ -17,7 +17,7 @@ var errOnlyInProcess = fmt.Errorf("a query from SearchQuery or CountQuery works 
 
 // SearchQueryFor returns the query for the page that [FindInGroup] would return, as a list of rows. A row is an object with
 // the entry's "key", its "value" without the fields that T ignores and, if there is a limit, the "cursor" of what follows it.
-// SearchQueryFor fails if Find could reject the search for some children, or would call a comparison method of T.
+// SearchQueryFor fails if Find could reject the search for some children, or needs a comparison method of a type other than an identifier.
 //
 // It is exported for gstate's own packages.
 func SearchQueryFor[T any](g Group, search Search) (Query, error) {
@@ -65,11 +65,13 @@ func (search Search) sharedSelection(of *typePlan, g Group) (*selection, error) 
 	}
 	for _, o := range s.operands() {
 		switch view := o.view; {
-		case view.order != nil:
+		case view.order != nil && view.order.shared() == nil:
 			return nil, fmt.Errorf("a query cannot compare the field %q by a method of %v; use Find, or store the value also as a number, "+
 				"a plain string or a time, and use that field: %w", o, view.order.plan.typ, ErrInvalid)
 		case view.unlessStored != nil:
 			return nil, fmt.Errorf("only Find can check this field against the stored entries: %w", view.unlessStored)
+		case view.order != nil:
+			view.order = view.order.shared()
 		case view.convert != nil:
 			view.convert = withoutPanic(view.convert)
 		}

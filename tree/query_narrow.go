@@ -63,6 +63,8 @@ func (s *shape) narrowedTyped(asked *shape) (*shape, error) {
 	case asked.form == formLeaves:
 		return &shape{form: formTyped, plan: s.plan, onlyLeaves: true}, nil
 	case s.onlyLeaves:
+	case asked.form == formFields && kind == reflect.Struct && s.isMarshaled():
+		return asked.withinFields(s.marshaledKey)
 	case asked.form == formFields:
 		return asked.withinFields(func(key string) (*shape, bool) {
 			_, exact := s.plan.byName[key] // decoding ignores case, but a query would find nothing

@@ -219,6 +219,7 @@ func (q Query) String() string { return q.value().String() }
 // or of a collection of structs. It has each field under its name, in lower case, with a
 // lower-case initial, and under its Go name if that differs only in case. It returns whole
 // values below 16 levels, or below fewer if the list would otherwise exceed 512 entries.
+// A value whose type has a marshal method is whole too, because only the type knows its keys.
 // The filter and the order have each field under its name alone, so migrate records that have it in another case.
 //
 // A query from SearchQuery or CountQuery of package cluster has no such form, and the error matches [ErrInvalid].

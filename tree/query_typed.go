@@ -18,12 +18,9 @@ import (
 // typedShape returns the shape for an item that is decoded into the type, or nil if decoding can ignore none of it.
 func (p *typePlan) typedShape() *shape {
 	p = p.pointee()
-	for inner, n := p, 0; inner.marshal == byKind && inner.unmarshal == byKind && n < maxRecursion; inner, n = inner.elem, n+1 {
-		if inner.kind == reflect.Struct || inner.kind == reflect.Array {
+	for inner, n := p, 0; inner != nil && inner.marshal != asValue && inner.marshal != asTime && n < maxRecursion; inner, n = inner.elem, n+1 {
+		if inner.kind == reflect.Struct || inner.kind == reflect.Array && !inner.hasMethods() {
 			return &p.shape
-		}
-		if inner.elem == nil {
-			break
 		}
 	}
 	return nil
@@ -91,6 +88,9 @@ func (s *shape) typedValue(i Item) Value {
 	if s == nil || i.IsLeaf() {
 		return i.Value()
 	}
+	if s.isMarshaled() {
+		return s.marshaledValue(i)
+	}
 	capacity := i.Len()
 	switch { // the result must not keep room for the children that the type omits
 	case s.onlyLeaves:
@@ -126,6 +126,10 @@ func (w *jsonWriter) typed(s *shape, i Item) {
 		w.item(i)
 		return
 	}
+	if s.isMarshaled() {
+		w.value(s.marshaledValue(i))
+		return
+	}
 	list := w.open(s.typedKind(i.Kind()))
 	for key, child := range i.Children() {
 		inner, returned := s.typedItem(key, child)
@@ -142,6 +146,9 @@ func (w *jsonWriter) typed(s *shape, i Item) {
 
 // sameTyped implements samePlain for a typed shape and two arrays or objects.
 func sameTyped(s *shape, a, b *record) bool {
+	if s.isMarshaled() {
+		return samePlain(nil, a, b) || evalShape(s, a).Equal(evalShape(s, b))
+	}
 	if s.closesGaps() {
 		return samePlainArray(s.plan.elem.typedShape(), a, b)
 	}
@@ -155,6 +162,8 @@ func sameTyped(s *shape, a, b *record) bool {
 // patchTyped implements patch for a typed shape and two arrays or objects.
 func patchTyped(s *shape, was Value, a, b *record) Value {
 	switch {
+	case s.isMarshaled():
+		return evalShape(s, b)
 	case s.closesGaps():
 		each := s.plan.elem.typedShape()
 		return patchElements(was, a, b, func(was Value, x, y *record) Value { return patchChild(each, was, x, y) })
@@ -252,7 +261,7 @@ const (
 //   - a link in place of a struct or of a collection of structs, which an ordinary shape follows;
 //   - a key that matches a field in none of its usual spellings, which is omitted;
 //   - a Go array that is stored with gaps, which are closed;
-//   - a struct with an embedded map or jsontext.Value, which is whole; and
+//   - a type with a marshal method, or a struct with an embedded map or jsontext.Value, which is whole; and
 //   - the levels of a recursive or very large type that exceed the limits, which are whole.
 func (s *shape) portable() (best *shape) {
 	for depth := 1; depth <= maxPortableDepth; depth++ {
@@ -274,21 +283,18 @@ func (s *shape) unrolled(depth int, left *int) *shape {
 		return nil
 	}
 	p := s.plan
-	if p.kind != reflect.Struct {
-		if s.onlyLeaves {
-			return &shape{form: formLeaves}
-		}
+	switch {
+	case p.kind == reflect.Struct && p.rest == nil && !s.isMarshaled():
+	case s.onlyLeaves:
+		return &shape{form: formLeaves}
+	case p.kind == reflect.Struct || s.isMarshaled(): // an ordinary shape cannot name some keys and take unknown ones too
+		return nil
+	default:
 		which := &selection{limit: noLimit, keyed: p.kind == reflect.Map}
 		if p.kind == reflect.Array {
 			which.limit = p.typ.Len()
 		}
 		return &shape{form: formEach, selection: which.orNone(), each: p.elem.typedShape().unrolled(depth-1, left)}
-	}
-	if p.rest != nil { // an ordinary shape cannot name some keys and take the others too
-		if s.onlyLeaves {
-			return &shape{form: formLeaves}
-		}
-		return nil
 	}
 	var fields []field
 	for _, key := range p.spellings() {

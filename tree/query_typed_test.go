@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -96,7 +97,8 @@ func TestTypedQueryOmitsWhatDecodeIgnores(t *testing.T) {
 		"empty struct":    {query: user, stored: `{"set":{"k":{"door":"x"}}}`, want: `{"set":{"k":{}}}`},
 		"array":           {query: user, stored: `{"pair":[{"door":"x"},{"city":"a"},{"city":"x"}]}`, want: `{"pair":[{},{"city":"a"}]}`},
 		"array with gaps": {query: user, stored: `{"pair":{"1":{"city":"a"},"2":{"city":"x"}}}`, want: `{"pair":{"1":{"city":"a"}}}`, onlyLocal: true},
-		"any and custom":  {query: user, stored: `{"extra":{"a":{"b":1}},"raw":{"a":[1]},"custom":[{"a":{"b":1}}],"at":"2026-01-01T00:00:00Z"}`},
+		"custom":          {query: user, stored: `{"custom":[{"a":{"b":1}},"b"]}`, want: `{"custom":[{},"b"]}`},
+		"any":             {query: user, stored: `{"extra":{"a":{"b":1}},"raw":{"a":[1]},"at":"2026-01-01T00:00:00Z"}`},
 		"usual case":      {query: user, stored: `{"name":"a","ID":"b","Home":{"City":"c"}}`},
 		"unusual case":    {query: user, stored: `{"nAME":"a"}`, onlyLocal: true},
 		"links in leaves": {query: user, stored: `{"boss":` + link + `,"Name":` + link + `,"tags":[` + link + `],"extra":{"a":` + link + `}}`},
@@ -157,7 +159,8 @@ var generatedTypes = []reflect.Type{
 }
 
 func (w resultGenerator) typed() *shape {
-	return &shape{form: formTyped, plan: planOf(generatedTypes[w.IntN(len(generatedTypes))]), onlyLeaves: w.IntN(6) == 0}
+	types := append(slices.Clip(generatedTypes), reflect.TypeFor[generatedMarshaled](), reflect.TypeFor[map[string]generatedMarshaled]())
+	return &shape{form: formTyped, plan: planOf(types[w.IntN(len(types))]), onlyLeaves: w.IntN(6) == 0}
 }
 
 // The result decodes as the stored item does, and decoding reads every member that is left in it.

@@ -89,6 +89,11 @@ func (w *removalWalker) item(s *shape, p *part, x *record, rest Path) {
 	case s == nil || len(rest) == 0:
 		removed, _ := w.removal.above(nil)
 		w.certain = w.certain || removed != nil
+	case s.form == formTyped && s.isMarshaled():
+		_, y := w.removal.above(rest)
+		before := evalShape(s, x)
+		w.certain = w.certain || before.has(rest)
+		w.possible = w.possible || y != nil && !before.Equal(evalShape(s, y))
 	case s.form == formTyped:
 		child, _ := w.removal.above(rest[1:])
 		inner, child := s.typedChild(child)

@@ -8,7 +8,7 @@ import (
 )
 
 // typePlan holds what the conversions need to know about a Go type, so that method sets and struct
-// tags are inspected once. Except for form, it is immutable after planOf has returned it.
+// tags are inspected once. Except for form and natural, it is immutable after planOf has returned it.
 type typePlan struct {
 	typ                reflect.Type
 	kind               reflect.Kind
@@ -26,7 +26,8 @@ type typePlan struct {
 	shape     shape           // see typedShape
 	unstored  []unstoredField // of a struct
 
-	form atomic.Pointer[marshaledForm] // set by the first search that needs it
+	form    atomic.Pointer[marshaledForm] // set by the first search that needs it
+	natural atomic.Pointer[bool]          // likewise; see typeOrder.hasNaturalOrder
 }
 
 // conversion selects how a type is converted in one direction.
