@@ -26,8 +26,12 @@ const (
 //
 // While the item does not exist, the value is the default. If T is a struct or a pointer to one, a
 // field that the item lacks has the default's value, also in nested structs. A stored map or slice
-// replaces the default's. Fields that encoding/json ignores are zero while the item exists. A stored
-// field that T lacks is ignored, so that two versions of a service can share the item.
+// replaces the default's. A stored field that T lacks is ignored, so that two versions of a service can
+// share the item.
+//
+// An unexported field, or one with the tag json:"-", has the default's value, unless Validate or an unmarshal method
+// sets it. All callers share such fields, so they suit a logger or a compiled pattern. Validate may replace
+// such a field, but must not modify what the default's refers to.
 //
 // A value is bad if it cannot be decoded as described for [Ref], or if T or *T has a method
 //
@@ -44,7 +48,9 @@ const (
 type Setting[T any] struct {
 	ref      itemHandle
 	fallback T
-	state    atomic.Pointer[settingState[T]]
+	// clones is set if a T can refer to stored content, which callers must not share.
+	clones bool
+	state  atomic.Pointer[settingState[T]]
 	// updating holds a token while a call replaces state. It is not a mutex, because the holder can wait
 	// for a timer, and testing/synctest does not advance time while a goroutine waits for a mutex.
 	updating chan struct{}
@@ -59,11 +65,14 @@ type settingState[T any] struct {
 	err      error
 }
 
-// NewSetting returns the setting stored at path, with the given default. It does not block, and
-// writes nothing.
+// NewSetting returns the setting stored at path, with the given default, which it copies as [Setting.Get] does.
+// It does not block, and writes nothing.
 func NewSetting[T any](node *Node, path tree.Path, fallback T) *Setting[T] {
-	s := &Setting[T]{ref: newItemHandle(node, path), fallback: fallback, updating: make(chan struct{}, 1)}
-	s.state.Store(&settingState[T]{value: fallback})
+	s := &Setting[T]{
+		ref: newItemHandle(node, path), fallback: codec.Clone(fallback),
+		clones: codec.NeedsClone(reflect.TypeFor[T]()), updating: make(chan struct{}, 1),
+	}
+	s.state.Store(&settingState[T]{value: s.fallback})
 	if node != nil {
 		s.addCheck()
 	}
@@ -72,17 +81,35 @@ func NewSetting[T any](node *Node, path tree.Path, fallback T) *Setting[T] {
 
 // Get returns the value in this node's local state, which can be stale: it may lack a write that
 // another node has acknowledged. It returns the default if nothing is stored.
-// Callers share the value, and must not modify its maps, slices or pointers.
+//
+// The caller gets its own copy of the stored maps, slices and pointers, and may modify them. That includes the maps
+// and slices, but not the pointers, in a type such as big.Int, which has marshal methods and only unexported fields.
+// To read a large value without a copy, use [Setting.GetShared].
 //
 // With an error, the value is not the stored one, but the last good value or the default. The error matches
 // [ErrWrongKind] if the stored value cannot be decoded, [ErrInvalid] and the error of Validate if that
 // rejects it, and [ErrNotReady] as for [Node.ReadLocal].
 //
-// Get decodes the item only after a change, and otherwise takes no lock and does not allocate. It
-// blocks only when it first meets a bad value, for at most 1 s, while it searches the history.
+// Get decodes the item only after a change. Otherwise it takes no lock, and allocates only if T has maps, slices, pointers
+// or interfaces. It blocks only when it first meets a bad value, for at most 1 s, while it searches the history.
 func (s *Setting[T]) Get() (T, error) {
 	state := s.current()
+	return s.own(state.value), state.err
+}
+
+// GetShared is like [Setting.Get], but copies nothing, so its cost does not depend on the size of the value.
+// All callers share the value, and must not modify its maps, slices or pointers.
+func (s *Setting[T]) GetShared() (T, error) {
+	state := s.current()
 	return state.value, state.err
+}
+
+// own returns a value that the caller may modify.
+func (s *Setting[T]) own(shared T) T {
+	if s.clones {
+		return codec.Clone(shared)
+	}
+	return shared
 }
 
 // Ref returns a handle for the stored value. Its methods neither apply the default nor call Validate, so
@@ -91,7 +118,7 @@ func (s *Setting[T]) Ref() Ref[T] { return Ref[T]{s.ref} }
 
 // Watch returns an iterator that yields what [Setting.Get] returns, immediately and then after each change of
 // the item. While the item does not exist, Value is the default. Watch blocks between events and takes the
-// same options as [Node.Watch]. The consumer must not modify the value's maps, slices or pointers.
+// same options as [Node.Watch].
 //
 // For a bad value it yields the last good one, with the same error as Get. That error does not end the
 // watch. Any other error is final.
@@ -108,7 +135,7 @@ func (s *Setting[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq
 				}
 				err = last.err
 			}
-			if !yield(RefEvent[T]{Event: event, Value: last.value}, err) {
+			if !yield(RefEvent[T]{Event: event, Value: s.own(last.value)}, err) {
 				return
 			}
 		}
@@ -195,6 +222,7 @@ func (s *Setting[T]) evaluate(item tree.Value, exists bool) (value T, err error)
 			return value, err
 		}
 	}
+	s.keepUnstored(&value)
 	type validator interface{ Validate() error }
 	v, ok := any(&value).(validator)
 	if !ok {
@@ -206,6 +234,17 @@ func (s *Setting[T]) evaluate(item tree.Value, exists bool) (value T, err error)
 		}
 	}
 	return value, nil
+}
+
+// keepUnstored gives value the fields of the default that no item can have.
+func (s *Setting[T]) keepUnstored(value *T) {
+	if reflect.ValueOf(&s.fallback).Elem().IsZero() { // a marshal method need not expect a zero value
+		return
+	}
+	roundTrip, err := codec.Copy(s.fallback)
+	if err == nil { // otherwise withDefaults has failed, unless the item replaces the whole default
+		codec.RestoreUnstored(value, roundTrip, s.fallback)
+	}
 }
 
 // withDefaults decodes item over a deep copy of the default. stored is item decoded on its own.

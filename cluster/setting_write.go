@@ -40,13 +40,16 @@ func (s *Setting[T]) Update(ctx context.Context, change func(T) (T, error), cond
 			value = s.current().value
 		}
 		known, err := tree.FullValueOf(value)
-		if err == nil {
-			value, err = codec.Decode[T](known) // change must not modify the default
-		}
 		if err != nil {
 			return s.ref.failed("update", tx.committed, err)
 		}
-		if value, err = change(value); err != nil {
+		copied, err := codec.Decode[T](known) // unlike a clone, it shares no pointer inside an opaque struct
+		if err != nil {
+			return s.ref.failed("update", tx.committed, err)
+		}
+		codec.RestoreUnstored(&copied, copied, value)
+		value, err = change(copied)
+		if err != nil {
 			return err
 		}
 		written, err := s.encode(value)
