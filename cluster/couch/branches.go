@@ -14,6 +14,7 @@ import (
 //
 // A tombstone has room for one history, and is lost when a service overwrites the database. The closed branches are
 // therefore stored with the copies (see known.go), in one string for each document: the histories, newest first, separated by spaces.
+// They can far outgrow the database, so a client can close a branch only while they fit in the database's quota.
 
 const (
 	// closedKey is the child of a database's copies that holds the closed branches, by ID.

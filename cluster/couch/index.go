@@ -24,17 +24,21 @@ type index struct {
 	unsettled *sorted
 }
 
-// backlog returns the unsettled documents of x: those that need a tombstone, and those that only need a copy.
-func (d database) backlog(x index) (gone, uncopied []string) {
+// backlog returns the unsettled documents of x: those that need a tombstone, and the existing and
+// the deleted ones that only need a copy.
+func (d database) backlog(x index) (gone, existing, buried []string) {
 	for n := range x.unsettled.len() {
 		p := x.unsettled.at(n)
-		if x.byID.has(p) || d.get(x.tree, p.id).recorded {
-			uncopied = append(uncopied, p.id)
-		} else {
+		switch {
+		case x.byID.has(p):
+			existing = append(existing, p.id)
+		case d.get(x.tree, p.id).recorded:
+			buried = append(buried, p.id)
+		default:
 			gone = append(gone, p.id)
 		}
 	}
-	return gone, uncopied
+	return gone, existing, buried
 }
 
 // entry returns the position of a document, whether it has one, and whether the document exists.

@@ -313,13 +313,17 @@ func (h *handler) settledIndex(c *call, t *tree.Tree) (index, error) {
 	}
 	defer end()
 	x = h.latestIndex(c, x)
-	gone, uncopied := c.db.backlog(x)
+	gone, existing, buried := c.db.backlog(x)
 	if len(gone) > 0 {
 		_ = h.settleAll(c.ctx, c.db, x.tree, gone)
 		x = h.latestIndex(c, x)
-		_, uncopied = c.db.backlog(x)
+		_, existing, buried = c.db.backlog(x)
 	}
-	_ = h.settleAll(c.ctx, c.db, x.tree, uncopied)
+	// At a limit, the existing documents get the room: without a copy, a service's deletion would be lost.
+	err = h.settleAll(c.ctx, c.db, x.tree, existing)
+	if err == nil {
+		_ = h.settleAll(c.ctx, c.db, x.tree, buried)
+	}
 	return x, nil
 }
 

@@ -90,7 +90,8 @@ func (h *handler) changeLocal(c *call, status int, revision string, change func(
 			If:   []cluster.Condition{unchanged(t, c.db.local(c.id))},
 			Then: append([]cluster.Op{cluster.Delete(c.db.local(c.id))}, change(t, number+1)...),
 		}
-		if err := h.checkLocalQuota(t, c.db, &write); err != nil {
+		err = h.checkQuotaBeside(t, c.db, c.db.locals(), &write)
+		if err != nil {
 			return err
 		}
 		err = c.db.access.decide(c.ctx, h.node, write)
@@ -108,10 +109,10 @@ func (h *handler) changeLocal(c *call, status int, revision string, change func(
 // it. The state machine therefore does not count them toward the database's quota, and
 // the handler does.
 
-// checkLocalQuota returns a *cluster.QuotaError if write would make the local documents
-// of a database grow beyond what the database's quota has left. If there is such a quota,
-// checkLocalQuota also makes write conditional on the local documents that it counted.
-func (h *handler) checkLocalQuota(t *tree.Tree, db database, write *cluster.Transaction) error {
+// checkQuotaBeside returns a *cluster.QuotaError if write would make the item at path, which is
+// outside the database, grow beyond what the database's quota has left. If there is such a quota,
+// checkQuotaBeside also makes write conditional on that item.
+func (h *handler) checkQuotaBeside(t *tree.Tree, db database, path tree.Path, write *cluster.Transaction) error {
 	for _, use := range h.node.Quotas() {
 		if !use.Path.Equal(db.path) {
 			continue
@@ -120,9 +121,9 @@ func (h *handler) checkLocalQuota(t *tree.Tree, db database, write *cluster.Tran
 		if err != nil {
 			return err
 		}
-		write.If = append(write.If, unchanged(t, db.locals()))
-		before, _ := t.Get(db.locals())
-		after, _ := next.Get(db.locals())
+		write.If = append(write.If, unchanged(t, path))
+		before, _ := t.Get(path)
+		after, _ := next.Get(path)
 		switch items, size := use.Usage.Items+uint64(after.Count()), use.Usage.Bytes+uint64(after.Bytes()); {
 		case after.Count() > before.Count() && 0 < use.Quota.Items && use.Quota.Items < items:
 			return &cluster.QuotaError{Path: db.path, What: "items", Would: items, Limit: use.Quota.Items}

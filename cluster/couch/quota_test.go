@@ -71,3 +71,82 @@ func TestDeletionAtAQuotaDoesNotNeedRoomForTheCopy(t *testing.T) {
 		device.pull("a", "map[]")
 	})
 }
+
+// leaveRoom sets a quota on the root that admits the given number of further items.
+func leaveRoom(t *testing.T, node *cluster.Node, items int) {
+	t.Helper()
+	err := node.SetQuota(t.Context(), nil, cluster.Quota{Items: uint64(node.Tree().Root().Count() + items)})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// An earlier release has left tombstones whose copies do not fit.
+func TestTombstonesAtAQuotaDoNotKeepADocumentFromBeingCopied(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, client := c.Node("a"), serve(t, c, couch.Config{Authorize: policy.Everyone})
+		for i := range 20 {
+			applyOps(t, node, cluster.Put(tree.Path{"db", "_deleted", fmt.Sprint("old", i)}, "2-d,a"))
+		}
+		applyOps(t, node, cluster.Put(tree.Path{"db", "x", "v"}, 1))
+		leaveRoom(t, node, 10)
+		client.call("GET a/db/_changes")
+		applyOps(t, node, cluster.Delete(tree.Path{"db", "x"}))
+		got := client.call("GET a/db/_changes")
+		if !strings.Contains(got, `"id":"x"`) {
+			t.Errorf("the deletion of x is missing from %s", got)
+		}
+	})
+}
+
+// withUncopiedDocuments runs test at a quota, in a database that has copies, but none for the documents x and y.
+func withUncopiedDocuments(t *testing.T, test func(*testing.T, *cluster.Node, *client)) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, client := c.Node("a"), serve(t, c, couch.Config{Authorize: policy.Everyone})
+		client.call(`PUT a/db/old?new_edits=false {"_rev":"2-d,a","_deleted":true}`)
+		applyOps(t, node, cluster.Put(tree.Path{"db", "x", "v"}, 1), cluster.Put(tree.Path{"db", "y", "v"}, 1))
+		leaveRoom(t, node, 0)
+		test(t, node, client)
+	})
+}
+
+func TestOpenFeedAtAQuotaReportsTheDeletionOfAnUncopiedDocument(t *testing.T) {
+	withUncopiedDocuments(t, func(t *testing.T, node *cluster.Node, client *client) {
+		next := client.follow("GET a/db/_changes?feed=continuous&since=now")
+		applyOps(t, node, cluster.Delete(tree.Path{"db", "x"}))
+		got := next()
+		if !strings.Contains(got, `"id":"x"`) {
+			t.Errorf("the feed has sent %s", got)
+		}
+	})
+}
+
+func TestUncopiedDocumentsAtAQuotaAreDeletedInOneWrite(t *testing.T) {
+	withUncopiedDocuments(t, func(t *testing.T, node *cluster.Node, client *client) {
+		client.call("GET a/db/x") // y has the same revision
+		before := node.Tree().Revision()
+		client.call(`POST a/db/_bulk_docs {"docs":[{"_id":"x","_rev":"REV","_deleted":true},{"_id":"y","_rev":"REV","_deleted":true}]}`)
+		if writes := node.Tree().Revision() - before; writes != 1 {
+			t.Errorf("the deletions took %d writes", writes)
+		}
+	})
+}
+
+func TestClosedBranchesCountTowardTheQuotaOfTheirDatabase(t *testing.T) {
+	withQuota(t, tree.Path{"mine"}, cluster.Quota{Bytes: 500}, func(client *client) {
+		for branch := range 10 {
+			rev := fmt.Sprintf("2-%032d,a", branch)
+			got := client.call(`PUT a/mine/x?new_edits=false {"_rev":"` + rev + `"}`)
+			if strings.HasPrefix(got, "507") && branch > 2 {
+				client.play(`PUT a/mine/x {}
+					201 ...
+					DELETE a/mine/x?rev=REV
+					200 ...`)
+				return
+			}
+			client.play(`DELETE a/mine/x?rev=` + strings.TrimSuffix(rev, ",a") + `
+				200 ...`)
+		}
+		client.t.Error("no branch was refused")
+	})
+}

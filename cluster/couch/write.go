@@ -140,12 +140,12 @@ func parentsOf(id string) []string {
 func (h *handler) writeRound(ctx context.Context, d database, updates []update) []outcome {
 	t, err := h.node.ReadAt(ctx, 0)
 	for current := false; err == nil; current = true {
-		transaction, outcomes := d.plan(t, updates)
+		made, outcomes := d.plan(t, updates)
 		if current || !slices.ContainsFunc(outcomes, func(o outcome) bool { return o.err != nil }) {
 			if refusal := d.access.confirm(current); refusal != nil {
 				return failAll(updates, refusal)
 			}
-			if len(transaction.Then) == 0 {
+			if len(made.Then) == 0 {
 				return outcomes
 			}
 			if !current && !d.access.applied {
@@ -154,7 +154,7 @@ func (h *handler) writeRound(ctx context.Context, d database, updates []update) 
 					return failAll(updates, refusal)
 				}
 			}
-			err = d.access.decide(ctx, h.node, transaction)
+			err = h.commit(ctx, d, t, made)
 			if err == nil {
 				return outcomes
 			}
@@ -179,6 +179,17 @@ func (h *handler) writeRound(ctx context.Context, d database, updates []update) 
 	return failAll(updates, err)
 }
 
+// commit commits a plan that was made against t.
+func (h *handler) commit(ctx context.Context, d database, t *tree.Tree, made planned) error {
+	if made.closesBranch {
+		err := h.checkQuotaBeside(t, d, d.known().Child(closedKey), &made.Transaction)
+		if err != nil {
+			return err
+		}
+	}
+	return d.access.decide(ctx, h.node, made.Transaction)
+}
+
 // failAll returns err as the outcome of each update.
 func failAll(updates []update, err error) []outcome {
 	outcomes := make([]outcome, len(updates))
@@ -197,19 +208,19 @@ func isStale(err error) bool {
 }
 
 // plan evaluates updates against t and returns a transaction for those that are not rejected.
-func (d database) plan(t *tree.Tree, updates []update) (all cluster.Transaction, outcomes []outcome) {
+func (d database) plan(t *tree.Tree, updates []update) (all planned, outcomes []outcome) {
 	root, _ := t.Get(d.path)
 	_, hasCopies := t.Get(d.known())
-	copies, bound := false, false
+	bound := false
 	outcomes = make([]outcome, 0, len(updates))
 	for _, u := range updates {
 		if u.within != 0 && (u.within != root.Created() || root.Kind() != tree.Object) {
 			outcomes = append(outcomes, outcome{id: u.id}) // nothing of a removed database is left
 			continue
 		}
-		u.replicates = u.replicates || hasCopies
-		one, revision, err := d.planOne(t, u)
-		copies, bound = copies || one.storesCopy, bound || u.within != 0
+		one, revision, err := d.planOne(t, u, hasCopies)
+		all.storesCopy, all.closesBranch = all.storesCopy || one.storesCopy, all.closesBranch || one.closesBranch
+		bound = bound || u.within != 0
 		if all.Then == nil && one.Then != nil { // most documents need two conditions and one operation
 			all.If, all.Then = slices.Grow(all.If, 2*len(updates)), slices.Grow(all.Then, len(updates))
 		}
@@ -219,20 +230,23 @@ func (d database) plan(t *tree.Tree, updates []update) (all cluster.Transaction,
 	if bound {
 		all.If = append(all.If, cluster.Held(d.path, root.Created()))
 	}
-	if copies {
+	if all.storesCopy {
 		all.Then = append(all.Then, cluster.KeepWhile(d.known(), d.path))
 	}
 	return all, outcomes
 }
 
-// planned is the transaction of one update.
+// planned is the transaction of one or more updates.
 type planned struct {
 	cluster.Transaction
 	storesCopy bool
+	// closesBranch reports that a deleted document continues on another branch.
+	closesBranch bool
 }
 
 // planOne evaluates one update against t, and returns its transaction and resulting revision.
-func (d database) planOne(t *tree.Tree, u update) (made planned, revision string, err error) {
+// hasCopies reports whether the database has any copy of a history.
+func (d database) planOne(t *tree.Tree, u update, hasCopies bool) (made planned, revision string, err error) {
 	found := d.get(t, u.id)
 	become, err := u.decide(found)
 	if err != nil || len(become.history.ids) == 0 && become.effect != copied && become.effect != contentEdited {
@@ -249,7 +263,8 @@ func (d database) planOne(t *tree.Tree, u update) (made planned, revision string
 		made.Then = slices.Concat(d.deletion(found, become.history), d.keepFields(t, u.id, become))
 		// A revert can remove the tombstone, and the document must then descend from the deletion.
 		made.If = append(made.If, unchanged(t, d.copyAt(u.id)))
-		if u.replicates && !d.atLimit {
+		// A first copy is left to the feed that reports the deletion, so that the tombstone does not need room for it.
+		if (u.replicates || found.copy.item.Exists()) && !d.atLimit {
 			made.Then, made.storesCopy = append(made.Then, d.storeCopy(found, copyText(become.history, deletionSum), become.history)...), true
 		}
 		return made, become.history.revision(), nil
@@ -286,7 +301,8 @@ func (d database) planOne(t *tree.Tree, u update) (made planned, revision string
 		become.history = found.history.edited(sum)
 	}
 	made.Then = []cluster.Op{become.operation(at, occupied)}
-	if u.replicates {
+	made.closesBranch = found.deleted() && !become.history.has(found.history)
+	if u.replicates || hasCopies {
 		made.Then, made.storesCopy = append(made.Then, d.storeCopy(found, copyText(become.history, sum), become.history)...), true
 	}
 	// A tombstone stays while it is on a closed branch, for its kept fields and for a database that is moved without its copies.
