@@ -63,9 +63,13 @@ const onTime = 5 * time.Second
 // It is safe for concurrent use.
 //
 // A schedule stores its progress in the item "status" below its path. To restart a schedule from the current time,
-// remove that item. If an instance's clock jumps ahead, the skipped times count as missed, and do not fire again
-// after the clock is corrected; remove the status to resume. A damaged status is reported to
-// [ScheduleConfig.Failed] and replaced. If its field "since" is lost, the schedule restarts from the current time.
+// remove that item. A damaged status is reported to [ScheduleConfig.Failed] and replaced. If its field "since" is
+// lost, the schedule restarts from the current time.
+//
+// If an instance's clock jumps ahead, that instance fires later times early. The times that it has skipped still fire,
+// out of order, when the clock of any instance reaches them, unless the jump was about a minute or less. No time fires twice.
+// So under [RunAll], which skips none, nothing fires until the true time has caught up, and Failed reports that. The same
+// applies to a schedule whose first Run has such a clock. Remove the status to resume at once.
 //
 // While instances run with different timetables, [ScheduleStatus.Next] can change twice per TTL. For a schedule
 // that only [Schedule.RunNow] fires, let the timetable return a time in the year 9999.
@@ -122,8 +126,8 @@ func newSchedule(node Node, path tree.Path, cfg ScheduleConfig) *Schedule {
 
 // Run competes for each scheduled time, and calls fire for those that this instance claims. A new
 // schedule starts with the first time after the first call of Run. A time is due when the wall
-// clock of any running instance has reached it. A clock that goes back repeats no time, and one
-// that jumps ahead counts as an outage.
+// clock of any running instance has reached it. A clock that goes back repeats no time. For one
+// that jumps ahead, see [Schedule].
 //
 // A changed timetable applies from the call of Run, or from the first time that the previous
 // timetable has missed if that is earlier. While instances with different timetables run, the

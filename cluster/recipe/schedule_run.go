@@ -58,6 +58,10 @@ func (r *scheduleRun) step(ctx context.Context) error {
 	_, paused := state.Get(r.paused)
 	_, requested := state.Get(r.requested)
 	manual := requested || !record.Manual.Time.IsZero()
+	moved, elsewhere := record.movedTo(now)
+	if elsewhere && !manual {
+		return r.stepIn(ctx, state, moved, paused, now)
+	}
 	due := !manual && !paused && r.applyMissed(&record, &times, now)
 	if times.fault != nil {
 		r.report(times.faultAt, times.fault)
@@ -86,6 +90,22 @@ func (r *scheduleRun) step(ctx context.Context) error {
 	return awaitChange(ctx, r.node, r.path, state, until)
 }
 
+// stepIn is step for an instance whose clock is outside the stored record's period. record has the period of that clock. It is
+// stored only with a firing, because instances whose clocks disagree would otherwise replace each other's period without a pause.
+func (r *scheduleRun) stepIn(ctx context.Context, state *tree.Tree, record scheduleRecord, paused bool, now time.Time) error {
+	times := guardedTimetable{when: r.cfg.When}
+	record.Next = times.Next(record.Since)
+	if !paused && r.applyMissed(&record, &times, now) {
+		return r.start(ctx, state, record, false, now)
+	}
+	r.reportClock(record, now)
+	until := now.Add(clockCheck)
+	if record.Next.After(now) {
+		until = record.Next
+	}
+	return awaitChange(ctx, r.node, r.path, state, until)
+}
+
 // upcoming returns the record with Next set to this instance's first time that is not done.
 func (r *scheduleRun) upcoming(stored scheduleRecord, times *guardedTimetable, now time.Time) scheduleRecord {
 	record := stored.reconcile(now)
@@ -96,6 +116,10 @@ func (r *scheduleRun) upcoming(stored scheduleRecord, times *guardedTimetable, n
 		return record
 	}
 	record.Next = times.nextOrStored(record.Since, record.Next)
+	for next, ok := record.following(); ok; next, ok = record.following() {
+		record = next
+		record.Next = times.Next(record.Since)
+	}
 	// This instance's timetable does not apply up to begin.
 	begin := slices.MinFunc([]time.Time{r.started, now}, time.Time.Compare)
 	switch {
@@ -118,12 +142,19 @@ func (r *scheduleRun) applyMissed(record *scheduleRecord, times *guardedTimetabl
 	if record.Attempts > 0 || r.cfg.Missed == RunAll {
 		return true
 	}
-	record.Next = latestTime(times, record.Next, now)
-	if r.cfg.Missed == RunNone && now.Sub(record.Next) > onTime {
+	first := record.Next
+	record.Next = latestTime(times, first, now)
+	skipped := period{record.Since, record.Next}
+	due = r.cfg.Missed != RunNone || now.Sub(record.Next) <= onTime
+	if !due {
+		skipped.Before = now
 		record.Since, record.Next = record.Next, times.Next(record.Next)
-		return false
 	}
-	return true
+	if skipped.Before.Sub(first) > toleratedSkew {
+		record.remember(skipped)
+	}
+	record.forgetPast(now)
+	return due
 }
 
 // corrects reports whether to replace the stored Next with this instance's own. During a deploy the instances

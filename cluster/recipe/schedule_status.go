@@ -63,6 +63,10 @@ type scheduleRecord struct {
 	// Scheduled is the unfinished firing at Next, and Manual is the unfinished one from RunNow.
 	Scheduled openFiring `json:"scheduled,omitzero"`
 	Manual    openFiring `json:"manual,omitzero"`
+	// Until, unless it is zero, ends the period in which times fire. Unfired has the other periods whose times have
+	// not fired, in order; see schedule_skipped.go.
+	Until   time.Time `json:"until,omitzero"`
+	Unfired []period  `json:"unfired,omitempty"`
 }
 
 // openFiring counts the attempts of a firing that has started and has no result yet.

@@ -18,7 +18,7 @@ import (
 const (
 	firingInterval = 400 * time.Millisecond
 	// scheduleAge is how long the clients use one set of schedules. A clock that jumps ahead
-	// leaves a schedule idle for hours.
+	// leaves a schedule with RunAll idle for hours.
 	scheduleAge = 8 * time.Second
 
 	firesInOrder = "a schedule fires each time in order, and never early"
@@ -137,9 +137,14 @@ func (s *Schedules) start(c *world.Client, id scheduleID, f recipe.Firing) *firi
 	if len(earlier) == 0 {
 		return next
 	}
+	repeated := slices.ContainsFunc(earlier, func(f *firing) bool { return f.at.Equal(next.at) && f.committed })
 	switch last := earlier[len(earlier)-1]; {
-	case next.at.Before(last.at), next.at.Equal(last.at) && (last.committed || next.attempt <= last.attempt):
-		c.Violate(firesInOrder, "%v started %v after %v (committed: %v); want a later one", id, next, last, last.committed)
+	case repeated:
+		c.Violate(firesInOrder, "%v started %v, although that time has committed", id, next)
+	case id.missed == recipe.RunLatest && last.at.Sub(next.at) > time.Minute:
+		// A clock that was ahead has skipped this time.
+	case next.at.Before(last.at), next.at.Equal(last.at) && next.attempt <= last.attempt:
+		c.Violate(firesInOrder, "%v started %v after %v; want a later one", id, next, last)
 	case id.missed == recipe.RunAll && !id.deploys && next.at.Sub(last.at) > firingInterval:
 		c.Violate(firesInOrder, "%v started %v after %v; want no gap under RunAll", id, next, last)
 	}
