@@ -63,7 +63,7 @@
 //   - Locks, [Election] and [Members]: those with a lease or an owner.
 //   - [Semaphore]: line and limit.
 //   - [Barrier]: waiting and met.
-//   - [Partitions]: instances and owners.
+//   - [Partitions]: instances and owners. The item started of a [Reconciler] is permanent, and counts as ordinary data.
 //   - [Queue] and [Jobs]: tasks, taken, delayed, sequence-tasks, sequence-taken, queue-workers,
 //     unique, times, paused, dead, dead-at-*, and the queue's dead letters at other paths.
 //   - [Schedule]: status, running, paused and requested.

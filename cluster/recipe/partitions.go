@@ -94,6 +94,8 @@ type Partitions struct {
 	// hashesPaths is set for the Reconciler of a Group, whose keys are paths. The same entry has another key in a Map,
 	// and so another partition.
 	hashesPaths bool
+	// onJoin has further operations for the write with which an instance joins.
+	onJoin []cluster.Op
 }
 
 // Partition is one period of ownership of a partition.
@@ -356,8 +358,8 @@ func (s *Partitions) join(ctx context.Context, name string, last *lease) (*lease
 		if s.hashesPaths {
 			value[pathsKey] = true
 		}
-		joined, err := acquireLease(ctx, s.node, s.recipe, path, value, s.cfg.TTL,
-			cluster.DeleteWhenEmpty(s.instances).If(same...), cluster.DeleteWhenEmpty(s.path))
+		more := slices.Concat(s.onJoin, []cluster.Op{cluster.DeleteWhenEmpty(s.instances).If(same...), cluster.DeleteWhenEmpty(s.path)})
+		joined, err := acquireLease(ctx, s.node, s.recipe, path, value, s.cfg.TTL, more...)
 		if !rejected(err) {
 			return joined, err
 		}

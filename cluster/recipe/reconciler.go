@@ -114,7 +114,8 @@ func (s entrySet) parentOf(key string) string {
 }
 
 // NewReconciler returns a reconciler for entries, which is a [cluster.Map] or a [cluster.Group]. It stores its partitions at
-// path, which must not be used for anything else. It does not contact the cluster. It fails as [NewPartitions] does, and with
+// path, which must not be used for anything else. The item "started" stays there after the last instance has stopped; remove
+// path when you retire the reconciler. NewReconciler does not contact the cluster. It fails as [NewPartitions] does, and with
 // [cluster.ErrInvalid] if Resync, Workers or Timeout is negative, or if path could contain an entry or be inside one.
 func NewReconciler[T any](node Node, path tree.Path, entries cluster.Collection[T], cfg ReconcilerConfig) (*Reconciler[T], error) {
 	cfg.Partitions.Count = cmp.Or(cfg.Partitions.Count, DefaultSupervisorPartitions)
@@ -137,6 +138,7 @@ func NewReconciler[T any](node Node, path tree.Path, entries cluster.Collection[
 	}
 	path, cfg.Workers = slices.Clone(path), cmp.Or(cfg.Workers, defaultReconcilerWorkers)
 	partitions.stopGrace, partitions.hashesPaths = cmp.Or(cfg.Grace, DefaultJobGrace), !set.isMap
+	partitions.onJoin = []cluster.Op{cluster.Set(path.Child(startedKey), true)}
 	return &Reconciler[T]{node: node, path: path, collection: entries, entries: set, partitions: partitions, cfg: cfg}, nil
 }
 
@@ -160,8 +162,10 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 // or shortly before: within a minute plus [ReconcilerConfig.Grace] and [PartitionsConfig.TTL]. After a crash, the minute
 // ends with an earlier write, so an outage of the cluster does not use it up. Each such entry gets a call, even if it has had one.
 // If an instance gives up a partition while deletions have needed a call for a minute, or loses its lease while any needs one,
-// it calls [ReconcilerConfig.Failed] once for that partition, with an empty key and [ErrLost]. A crashed instance reports
-// nothing, and the history is limited (see [cluster.Config].HistoryAge), so keep an entry until its cleanup is done if that must happen.
+// it calls [ReconcilerConfig.Failed] once for that partition, with an empty key and [ErrLost]. If the history lacks a part of the
+// period that a takeover reads, as after [cluster.Node.CompactHistory], and entries may have been deleted in it, Failed gets an empty
+// key and an error that matches both ErrLost and [cluster.ErrCompacted]. A reconciler's first start reports nothing, and neither
+// does a crashed instance, so keep an entry until its cleanup is done if that must happen.
 //
 // The result [Postpone] is no failure, and requests a call as [Reconciliation.After] does. A change or a resync causes an
 // earlier call, but waits for up to a second, as after an error. [GiveUp] is a failure without a retry: the entry counts as

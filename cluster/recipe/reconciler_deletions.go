@@ -1,6 +1,7 @@
 package recipe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,9 +65,21 @@ func (r *reconcilerRun) replay(ctx context.Context, s *Partitions, batch map[int
 	for p, t := range batch {
 		newest, claims[t.owner.token] = max(newest, t.revision), append(claims[t.owner.token], p)
 	}
-	since, err := handledUntil(ctx, s, claims, newest)
-	if err != nil || since == newest || !writtenAfter(r.node.Tree(), r.entries.root, since) {
+	handled, err := handledUntil(ctx, s, claims, newest)
+	if err != nil {
 		return err
+	}
+	err = r.queueDeletions(ctx, s, batch, handled.since, newest)
+	if err != nil {
+		return err
+	}
+	return r.reportGap(ctx, handled.needed)
+}
+
+// queueDeletions queues the deletions of a batch's partitions from revision since+1 to newest, as far as the history has them.
+func (r *reconcilerRun) queueDeletions(ctx context.Context, s *Partitions, batch map[int]takeover, since, newest uint64) error {
+	if since == newest || !writtenAfter(r.node.Tree(), r.entries.root, since) {
+		return nil
 	}
 	for change, err := range unwrapped(r.node).History(ctx, r.entries.root, newest+1) {
 		if err != nil || change.Revision <= since {
@@ -102,25 +115,48 @@ func (r *reconcilerRun) queueDeleted(owner *reconciledPartition, key string) {
 	r.signal()
 }
 
-// handledUntil returns the revision, at most limit, up to which former owners have had deletionPeriod for each deletion in
-// some partitions. claims lists those partitions by the tokens of their current claims. Without a former owner, it returns limit.
-func handledUntil(ctx context.Context, s *Partitions, claims map[uint64][]int, limit uint64) (uint64, error) {
+// handledDeletions says how far former owners have had deletionPeriod for each deletion.
+type handledDeletions struct {
+	// since is the revision after which a takeover reads the history. It is 0 if the history does not show that revision.
+	since uint64
+	// needed is the revision after which a deletion may lack its call. It equals since, unless that is 0.
+	needed uint64
+}
+
+func (h handledDeletions) earliest(other handledDeletions) handledDeletions {
+	return handledDeletions{min(h.since, other.since), min(h.needed, other.needed)}
+}
+
+// handledUntil returns how far the deletions in some partitions are handled, which is at most up to revision newest. claims lists
+// those partitions by the tokens of their current claims. At the reconciler's first start, all deletions count as handled.
+func handledUntil(ctx context.Context, s *Partitions, claims map[uint64][]int, newest uint64) (handledDeletions, error) {
+	limit := handledDeletions{newest, newest}
 	for range maxFormerOwners {
-		releases, err := formerClaims(ctx, s, claims)
+		releases, unowned, err := formerClaims(ctx, s, claims)
 		if err != nil {
-			return 0, err
+			return limit, err
+		}
+		if unowned {
+			started, missing, err := startBeforeHistory(ctx, s)
+			if err != nil {
+				return limit, err
+			}
+			if missing {
+				limit = limit.earliest(handledDeletions{needed: started})
+			}
 		}
 		// The search continues before each claim that was too brief to make up for the earlier ones.
 		claims = make(map[uint64][]int)
 		for _, ended := range releases {
 			handled, err := ended.handled(ctx, s)
-			if errors.Is(err, cluster.ErrCompacted) {
-				return 0, nil // all of the history is recent
+			if errors.Is(err, cluster.ErrCompacted) { // all of the history is recent
+				limit = limit.earliest(handledDeletions{needed: cmp.Or(handled, ended.began(newest))})
+				continue
 			}
 			if err != nil {
-				return 0, err
+				return limit, err
 			}
-			limit = min(limit, handled)
+			limit = limit.earliest(handledDeletions{handled, handled})
 			for p, token := range ended.tokens {
 				if token > handled {
 					claims[token] = append(claims[token], p)
@@ -139,7 +175,16 @@ type endedClaims struct {
 	tokens  map[int]uint64
 }
 
-// handled returns the last revision for whose deletions the claims' owner has had deletionPeriod.
+// began returns the revision of the oldest claim, but at most limit.
+func (e endedClaims) began(limit uint64) uint64 {
+	for _, token := range e.tokens {
+		limit = min(limit, token)
+	}
+	return limit
+}
+
+// handled returns the last revision for whose deletions the claims' owner has had deletionPeriod. With ErrCompacted, the
+// result is 0, or the revision at which the history begins if that precedes the owner's crash.
 func (e endedClaims) handled(ctx context.Context, s *Partitions) (uint64, error) {
 	node := unwrapped(s.node)
 	// A claim outlasts the start of the last call by the grace period, and after a crash by the TTL.
@@ -152,16 +197,17 @@ func (e endedClaims) handled(ctx context.Context, s *Partitions) (uint64, error)
 		}
 		lastCall, _, err = node.Origin(ctx, last)
 		if err != nil {
-			return 0, err
+			return last, err
 		}
 	}
 	return node.RevisionAt(ctx, lastCall.Add(-deletionPeriod))
 }
 
 // formerClaims returns the claim before each of the given ones, as far as the history has them. claims is as for handledUntil.
-func formerClaims(ctx context.Context, s *Partitions, claims map[uint64][]int) (found []endedClaims, err error) {
+// unowned reports that the history has no such claim for one of the partitions.
+func formerClaims(ctx context.Context, s *Partitions, claims map[uint64][]int) (found []endedClaims, unowned bool, err error) {
 	if len(claims) == 0 {
-		return nil, nil
+		return nil, false, nil
 	}
 	node, tokens := unwrapped(s.node), slices.Sorted(maps.Keys(claims))
 	// visit notes the claims that owners has for some partitions, and returns the other partitions.
@@ -203,7 +249,7 @@ func formerClaims(ctx context.Context, s *Partitions, claims map[uint64][]int) (
 			err = passTo(change.Revision)
 		}
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		if len(pending) > 0 {
 			pending = visit(pending, change.Old, change.Time, change.Reasons.Has(cluster.ReasonLease), change.Old.Len() > 0 && change.New.Len() == 0)
@@ -213,7 +259,7 @@ func formerClaims(ctx context.Context, s *Partitions, claims map[uint64][]int) (
 		}
 	}
 	err = passTo(0)
-	return found, err
+	return found, len(pending) > 0, err
 }
 
 // ownersBefore returns the claims as they were just before a revision, and the time of that revision.
