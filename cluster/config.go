@@ -273,6 +273,13 @@ type Config struct {
 	// DefaultHistoryBytes, and the minimum size is MinHistoryBytes.
 	HistoryAge   time.Duration
 	HistoryBytes uint64
+	// ReactionHold is how long the cursor of a recipe.Reaction holds the history after the
+	// reaction's last instance has stopped. The node then logs a warning, and the reaction
+	// gets a reset if it runs again. A node that has just started waits for an hour, or for
+	// HistoryAge if that is less, so that the service can start after a long outage.
+	// The default is seven times HistoryAge. A mirror applies the HistoryAge and
+	// ReactionHold of its member.
+	ReactionHold time.Duration
 	// NoHistory limits the node to the recent changes in memory. It stores no history,
 	// deletes any that it has, and fetches none from other members.
 	NoHistory bool
@@ -406,6 +413,7 @@ func (c Config) Validate() error {
 	p.AddIf(c.LeaderWait < 0, "{LeaderWait} is negative")
 	p.AddIf(c.SnapshotAge < 0, "{SnapshotAge} is negative")
 	p.AddIf(c.ReplaceAfter < 0, "{ReplaceAfter} is negative")
+	p.AddIf(c.ReactionHold < 0, "{ReactionHold} is negative")
 	p.AddIf(c.HistoryAge < 0, "%s: want a positive duration; use {NoHistory} to store none", setting.Name("HistoryAge"))
 	p.AddIf(c.HistoryBytes < MinHistoryBytes, "%s: want %dKiB or more; use {NoHistory} to store none", setting.Name("HistoryBytes"), MinHistoryBytes>>10)
 	p.AddIf(c.MemoryBudget < MinMemoryBudget, "{MemoryBudget} is %d bytes, the minimum is %d", c.MemoryBudget, MinMemoryBudget)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"time"
 
@@ -21,6 +22,8 @@ const (
 	MinHistoryBytes = 64 << 10
 	// maxHistoryBytes keeps the hard limit from overflowing.
 	maxHistoryBytes = 1 << 60
+	// reactionHoldFactor times Config.HistoryAge is the default of Config.ReactionHold.
+	reactionHoldFactor = 7
 )
 
 // MemoryHistory keeps a node's history in memory, for [Engine].History. The history survives a
@@ -184,7 +187,8 @@ func (n *Node) listChanges(ctx context.Context, path tree.Path, revision uint64,
 // integer that holds the revision up to which a consumer has processed the changes. Every member
 // then retains the history after that revision beyond [Config].HistoryAge and HistoryBytes, up to
 // four times HistoryBytes and as long as the disk is not low. Write to the item to advance the
-// cursor, and remove it to release the history. recipe.Reaction does this for its cursor.
+// cursor, and remove it to release the history. recipe.Reaction does this for its cursor, whose hold
+// also ends after [Config].ReactionHold without an instance. Other cursors have no such limit.
 //
 // The operation is idempotent and does not change the revision. It fails with [ErrNotFound] if the
 // item does not exist, and with [ErrTooLarge] beyond [fsm.MaxCursors].
@@ -204,6 +208,22 @@ func (n *Node) CompactHistory(ctx context.Context, revision uint64) error {
 	_, err := n.write(ctx, newOp(fsm.OpCompactHistory, nil, revision))
 	return err
 }
+
+// historyAges returns the limits of the history's age. c must have its defaults.
+func (c Config) historyAges() history.Ages {
+	hold := min(c.HistoryAge, math.MaxInt64/reactionHoldFactor) * reactionHoldFactor
+	return history.Ages{Age: c.HistoryAge, ReactionHold: cmp.Or(c.ReactionHold, hold)}
+}
+
+// newHistoryReader returns the node's reader of the history. store is nil if the node has none.
+func (n *Node) newHistoryReader(store *history.Store) *history.Reader {
+	return history.NewReader(history.ReaderOptions{
+		Applied: n.applied, Account: n.account, Store: store, Peers: n.peers, Others: n.historySources, Ages: n.cfg.historyAges(),
+	})
+}
+
+// expireRecent applies the limits of the history's age on a node without a store, until ctx is done.
+func (n *Node) expireRecent(ctx context.Context) { n.history.ExpireRecent(ctx, n.log) }
 
 // historySources returns the members from which this node may fetch history.
 func (n *Node) historySources() []string {

@@ -19,7 +19,6 @@ import (
 	"example.com/gstate/cluster/internal/membership/mirror"
 	"example.com/gstate/cluster/internal/membership/reconfig"
 	"example.com/gstate/cluster/internal/raft/raftstate"
-	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/cluster/internal/reads/readindex"
 	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/cluster/internal/shared/peer"
@@ -147,7 +146,7 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 	n.peers = &peer.Client{Caller: n, Timeout: cfg.ElectionTimeout, Scheduling: &n.scheduling, Tasks: n.tasks}
 	n.memory = &memory.Monitor{Env: n.env(), Mirror: true, Budget: cfg.MemoryBudget}
 	n.memory.Self = cfg.ID // for Memory.LimitedBy
-	n.history = history.NewReader(history.ReaderOptions{Applied: n.applied, Account: n.account, Peers: n.peers, Others: n.historySources})
+	n.history = n.newHistoryReader(nil)
 	n.reads = readindex.New(readindex.Options{Env: n.env()})
 	n.follower = mirror.NewFollower(mirror.FollowerOptions{
 		Env: n.env(), Transport: n.link, Addresses: n.newJoinClient().FindAddresses, Machine: machine, Known: known, Identity: n.bootID,
@@ -176,6 +175,7 @@ func (n *mirrorPart) run() {
 	n.tasks.Go(n.memory.Run)
 	n.tasks.Go(n.levels.ReportTooOld)
 	n.tasks.Go(n.workers.Run)
+	n.tasks.Go(n.expireRecent)
 	n.tasks.Go(func(ctx context.Context) {
 		// The keeper wakes for every entry, which a mirror that never writes need not pay for.
 		select {

@@ -31,6 +31,8 @@ type ReactionConfig struct {
 // The cursor makes every node retain the later changes, even while no instance runs the reaction. Changes are lost,
 // and the handler gets one event with Reset instead, only in these cases:
 //
+//   - The reaction has had no instance for [cluster.Config].ReactionHold, by default a week. An instance counts
+//     for as long as it has its lease, however slow its handler is and however often that fails.
 //   - The changes after the cursor exceed the history's hard limit. All changes to the tree count, not only those
 //     that the query reads.
 //   - The nodes dropped the history because they were short of disk space, or the history was cut off for another
@@ -111,7 +113,7 @@ func reads(query tree.Query, path tree.Path) (affected bool) {
 // result. The cursor makes the nodes retain the changes after it, up to the hard limit
 // of [cluster.HoldHistory]. If they are lost nevertheless, an event has Reset set and
 // holds the current result. Remove the reaction's path when you retire it, to release
-// the history.
+// the history at once.
 //
 // Delivery is at least once. The cursor is stored after 64 changes or 1 s,
 // whichever comes first, and on handover. After a crash, the changes since then are

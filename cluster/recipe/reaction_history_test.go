@@ -1,6 +1,7 @@
 package recipe_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/tree"
 )
 
@@ -196,4 +198,130 @@ func TestRemovingAReactionReleasesTheHistory(t *testing.T) {
 			t.Errorf("reading a revision that the cursor held: %v", err)
 		}
 	}, shortHistory)
+}
+
+const holdEnded = "its cursor no longer holds the history"
+
+// warningsTo sends the warnings of all nodes to log.
+func warningsTo(log *errorLog) func(*cluster.Config) {
+	return func(cfg *cluster.Config) {
+		cfg.Logger = hclog.New(&hclog.LoggerOptions{Name: cfg.ID, Output: log, Level: hclog.Warn})
+	}
+}
+
+// expectStored checks whether the files of every member have the change with the given revision, or else no history at all.
+func expectStored(t *testing.T, c *testCluster, revision uint64, want bool) {
+	t.Helper()
+	for _, id := range c.IDs() {
+		bytes := metricValue(c.Node(id), "gstate_history_bytes")
+		_, err := c.Node(id).TreeAt(t.Context(), revision-1)
+		if want != (bytes > 0) || want && err != nil {
+			t.Errorf("%s has %.0f bytes of history, and the error %v before revision %d; want that change: %v", id, bytes, err, revision, want)
+		}
+	}
+}
+
+func TestAbandonedReactionStopsHoldingTheHistory(t *testing.T) {
+	for name, hold := range map[string]time.Duration{"default": 7 * historyAge, "longer": 12 * historyAge} {
+		t.Run(name, func(t *testing.T) {
+			var log errorLog
+			onMembers(t, 3, func(t *testing.T, c *testCluster) {
+				var r recorder
+				oldest := stopWithBacklog(t, c, &r)
+				deadline := time.Now().Add(hold)
+				c.Advance(3 * historyAge)
+				restartAll(t, c) // which must not postpone the end
+				c.Advance(time.Until(deadline) - 2*time.Second)
+				expectStored(t, c, oldest, true)
+				c.Advance(2 * historyAge)
+				expectStored(t, c, oldest, false)
+				lines := log.count(holdEnded)
+				if lines != 3 {
+					t.Errorf("the end of the hold was logged %d times, want once by each member", lines)
+				}
+
+				growHistory(t, c, historyBytes/2) // so that the snapshots pass the backlog
+				restartAll(t, c)
+				c.Advance(3 * historyAge)
+				expectStored(t, c, oldest, false)
+				lines = log.count("no longer reaches back to a cursor")
+				if lines != 0 {
+					t.Errorf("%d overruns were logged", lines)
+				}
+
+				second := react(t, c, "b", r.on("b"))
+				c.Advance(time.Second)
+				r.want(t, "b 3 reset")
+				second.end(t)
+				oldest = order(t, c.Node("b"), 4)
+				c.Advance(3 * historyAge)
+				expectStored(t, c, oldest, true)
+			}, shortHistory, warningsTo(&log), func(cfg *cluster.Config) {
+				if name != "default" {
+					cfg.ReactionHold = hold
+				}
+			})
+		})
+	}
+}
+
+func TestCursorHoldsBeyondReactionHold(t *testing.T) {
+	const long = 10 * historyAge
+	busy := func(handle func(context.Context) error) func(*testing.T, *testCluster) uint64 {
+		return func(t *testing.T, c *testCluster) uint64 {
+			var r recorder
+			oldest := stopWithBacklog(t, c, &r)
+			reaction := reactionOn(t, c.Node("a"), recipe.ReactionConfig{Failed: func(recipe.Change, error) {}})
+			background(t, func(ctx context.Context) error {
+				return reaction.OnLeader(ctx, func(ctx context.Context, _ recipe.Change) error { return handle(ctx) })
+			})
+			c.Advance(long)
+			return oldest
+		}
+	}
+	for name, wait := range map[string]func(*testing.T, *testCluster) (oldest uint64){
+		"failing handler": busy(func(context.Context) error { return errEnough }),
+		"slow handler": busy(func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}),
+		"own cursor": func(t *testing.T, c *testCluster) uint64 {
+			cursor, oldest := tree.Path{"mailer", "cursor"}, order(t, c.Node("a"), 1)
+			must(c.Node("a").Apply(t.Context(), cluster.Put(cursor, oldest), cluster.HoldHistory(cursor)))(t)
+			c.Advance(long)
+			return oldest + 1
+		},
+		"instance in between": func(t *testing.T, c *testCluster) uint64 {
+			var r recorder
+			oldest := stopWithBacklog(t, c, &r)
+			c.Advance(long / 2)
+			brief := react(t, c, "a", func(ctx context.Context, _ recipe.Change) error {
+				<-ctx.Done()
+				return ctx.Err()
+			})
+			c.Advance(time.Second)
+			brief.end(t)
+			c.Advance(long / 2)
+			return oldest
+		},
+		"outage of the cluster": func(t *testing.T, c *testCluster) uint64 {
+			var r recorder
+			oldest := stopWithBacklog(t, c, &r)
+			c.Kill("a")
+			time.Sleep(long)
+			c.Restart("a")
+			c.Advance(historyAge / 2)
+			return oldest
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var log errorLog
+			onMembers(t, 1, func(t *testing.T, c *testCluster) {
+				expectStored(t, c, wait(t, c), true)
+				if log.count(holdEnded) > 0 {
+					t.Error("the end of a hold was logged")
+				}
+			}, shortHistory, warningsTo(&log))
+		})
+	}
 }

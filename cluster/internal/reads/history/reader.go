@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"runtime"
@@ -42,6 +43,8 @@ type ReaderOptions struct {
 	Peers *peer.Client
 	// Others returns the members to ask for the changes that this node lacks.
 	Others func() []string
+	// Ages has the node's own limits.
+	Ages Ages
 }
 
 // Reader reads the history from the recent changes in memory, from the store and from the other
@@ -87,16 +90,19 @@ type Reach struct {
 	Outlined uint64 `json:"outlined,omitempty"`
 	// FirstRestore is the revision of the restore with which the cluster began, if the member has stored that.
 	FirstRestore uint64 `json:"first_restore,omitempty"`
+	// Ages has the member's limits, which its mirrors apply too.
+	Ages
 }
 
 // Reach returns what this node knows of the stored history. It does not block.
 func (r *Reader) Reach() Reach {
 	remote := *r.remote.Load()
 	if r.Store == nil {
+		remote.Ages = cmp.Or(remote.Ages, r.Ages)
 		return remote
 	}
 	reach := Reach{Cut: r.Store.queue.cut.Load(), Oldest: r.Store.oldest(), Limit: r.Store.limit(), FirstRestore: r.Store.Stats().FirstRestore}
-	reach.Outlined = r.Store.queue.outlined.Load()
+	reach.Outlined, reach.Ages = r.Store.queue.outlined.Load(), r.Ages
 	if remote.Cut == reach.Cut { // otherwise the others have probably dropped their history since the survey
 		reach.Oldest = min(reach.Oldest, remote.Oldest)
 	}

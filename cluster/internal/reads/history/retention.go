@@ -2,6 +2,7 @@ package history
 
 import (
 	"math"
+	"time"
 
 	"example.com/gstate/fsm"
 )
@@ -15,7 +16,12 @@ func (s *Store) trim() {
 	// Until the node has replayed its log, the state may lack cursors, so only the hard limits apply.
 	behind := s.opt.Applied.IsBehind()
 	state := s.opt.Applied.State()
-	cursors := state.Cursors()
+	var cursors []fsm.Cursor
+	if behind {
+		cursors = state.Cursors()
+	} else {
+		cursors = s.mu.stopped.holding(state, s.opt.Ages, s.opt.Log, s.madeBy)
+	}
 	s.dropUpTo(min(max(s.opt.Applied.Floor(), s.mu.floor), s.mu.open.last))
 	if s.mu.open.last > s.mu.open.after && s.sealDue() {
 		s.seal()
@@ -46,9 +52,22 @@ func (s *Store) trim() {
 	s.filters.fit()
 	if !behind {
 		s.reportOverruns(cursors, state.Compacted())
-		s.expireRecent(slowest(cursors, s.opt.Applied.Floor()))
+		s.mu.dropped = expireRecent(s.opt.Applied, s.mu.dropped, s.opt.Age, slowest(cursors, s.opt.Applied.Floor()))
 	}
 	s.mu.held = s.heldBytes(cursors)
+}
+
+// madeBy returns the latest time at which the change with this revision can have been made, or the zero time if no
+// member has that change any more. mu must be held.
+func (s *Store) madeBy(revision uint64) time.Time {
+	i := s.search(revision)
+	switch {
+	case revision <= s.mu.givenUp:
+		return time.Time{}
+	case revision <= s.mu.floor || i == len(s.mu.files):
+		return madeBy(s.mu.dropped, revision)
+	}
+	return time.UnixMilli(s.mu.files[i].at)
 }
 
 // makeSpace drops the oldest files until a large segment fits on the disk, and otherwise gives that segment up.
@@ -88,12 +107,19 @@ func (s *Store) reportOverruns(cursors []fsm.Cursor, compacted uint64) {
 	oldFloor := max(s.mu.reportedFloor, compacted)
 	s.mu.reportedFloor = s.mu.floor
 	for _, cursor := range cursors {
-		if oldFloor <= cursor.Revision && cursor.Revision < s.mu.floor {
+		if oldFloor <= cursor.Revision && cursor.Revision < s.mu.floor && !s.mayBeAbandoned(cursor) {
 			s.mu.overruns++
 			s.opt.Log.Error("the history no longer reaches back to a cursor; its consumer will get a reset",
 				"cursor", cursor.Path.String(), "revision", cursor.Revision, "oldest", s.mu.floor, "limit_bytes", HoldFactor*s.opt.Bytes)
 		}
 	}
+}
+
+// mayBeAbandoned reports whether cursor is that of a stopped reaction whose changes no member had. After each restart, a
+// node finds again that the changes of an abandoned reaction are gone, which is no overrun. mu must be held.
+func (s *Store) mayBeAbandoned(cursor fsm.Cursor) bool {
+	_, stopped := s.mu.stopped[cursor.Path.String()]
+	return stopped && cursor.Revision < s.mu.givenUp
 }
 
 // dropUpTo removes exactly the changes up to and including revision. mu must be held.
@@ -114,6 +140,7 @@ func (s *Store) dropUpTo(revision uint64) {
 func (s *Store) giveUp(revision uint64) {
 	s.mu.Lock()
 	defer s.unlock()
+	s.mu.givenUp = max(s.mu.givenUp, revision)
 	s.dropUpTo(revision)
 	s.trim()
 }

@@ -24,8 +24,8 @@ import (
 type Options struct {
 	Files   Files
 	Applied *applied.Publisher
-	// Age and Bytes limit the history that no cursor holds.
-	Age   time.Duration
+	Ages
+	// Bytes limits the history that no cursor holds.
 	Bytes int64
 	// ChangeBytes limits one encoded change, as does Bytes unless there are cursors. A larger change ends the
 	// history of its paths; see outline.go.
@@ -81,6 +81,10 @@ type Store struct {
 		floor uint64
 		// reportedFloor is the floor up to which overruns were reported.
 		reportedFloor uint64
+		// givenUp is the last revision whose change no member had.
+		givenUp uint64
+		// stopped has the reactions that had no instance at the last trim.
+		stopped stoppedReactions
 		// started is set once the files beyond the node's snapshot are removed.
 		started bool
 		// failing suppresses repeated messages about failed writes.
