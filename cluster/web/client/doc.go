@@ -9,8 +9,8 @@
 //
 // Every call blocks until it has a response, its context is done, or
 // [Config.Timeout] has passed. A value to write is converted by [tree.ValueOf],
-// except that a [encoding/json.RawMessage] is sent as it is. Results have the types
-// of package [api].
+// except that a [encoding/json.RawMessage] that is the whole value is sent as it is,
+// and so can contain links. Results have the types of package [api].
 //
 // # Failover
 //
