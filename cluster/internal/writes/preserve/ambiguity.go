@@ -185,7 +185,10 @@ func (p *pairing) hiddenIn(stored, known tree.Value, at string) *hidden {
 		return nil
 	}
 	for key, member := range stored.Members() {
-		_, old, written := fieldOf(known, key)
+		name, old, written := fieldOf(known, key)
+		if (!written || name != key) && p.respellsStrictName(key) {
+			return &hidden{tree.Path{key}, remedyForField}
+		}
 		if written && member.Equal(old) {
 			continue
 		}

@@ -27,6 +27,16 @@ type Type struct {
 	Varies func(places) bool
 }
 
+// respellsStrictName reports whether key is one of StrictNames in another case.
+func (t Type) respellsStrictName(key string) bool {
+	for name := range t.StrictNames {
+		if strings.EqualFold(name, key) {
+			return !t.StrictNames[key]
+		}
+	}
+	return false
+}
+
 // traits are the facts about a Go type, and the types inside it, that a merge needs.
 type traits struct {
 	hasJSONMethod bool
