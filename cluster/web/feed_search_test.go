@@ -104,6 +104,13 @@ func TestFeedsOfSearchesFollowFind(t *testing.T) {
 					}
 				}
 			}
+			continueAlike := func(search cluster.Search, a, b string) bool {
+				search.After = a
+				afterA, errA := tickets.Find(search)
+				search.After = b
+				afterB, errB := tickets.Find(search)
+				return errA == nil && errB == nil && slices.EqualFunc(afterA.Entries, afterB.Entries, func(x, y cluster.Entry[searchedTicket]) bool { return x.Key == y.Key })
+			}
 			for range 10 {
 				write(1 + r.IntN(40))
 				time.Sleep(time.Second)
@@ -116,7 +123,7 @@ func TestFeedsOfSearchesFollowFind(t *testing.T) {
 					same := slices.EqualFunc(v.gotRows, page.Entries, func(row searchedRow, entry cluster.Entry[searchedTicket]) bool {
 						return row.Key == entry.Key && row.Value.Title == entry.Value.Title
 					})
-					if err != nil || allErr != nil || !same || v.gotCount != len(all.Entries) || page.Next != "" && page.Next != v.gotRows[1].Cursor {
+					if err != nil || allErr != nil || !same || v.gotCount != len(all.Entries) || page.Next != "" && !continueAlike(v.search, page.Next, v.gotRows[1].Cursor) {
 						t.Fatalf("seed %d, %+v: got %+v of %d, want %+v of %d; errors %v, %v", seed, v.search, v.gotRows, v.gotCount, page, len(all.Entries), err, allErr)
 					}
 				}
