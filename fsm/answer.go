@@ -50,7 +50,8 @@ const (
 	CodeKeyReused Code = 11
 	// CodeProtected means that the operation would replace a leaf that [Operation].Protected covers.
 	CodeProtected Code = 12
-	// CodeRecipeInUse means that the operation would overwrite an entry of a recipe of [ClassLive], or make the entry of a recipe permanent.
+	// CodeRecipeInUse means that the operation would overwrite an entry of a recipe of [ClassLive], a sequence or the tasks
+	// of a queue, or make the entry of a recipe permanent.
 	CodeRecipeInUse Code = 13
 	// CodeInArray means that the operation would give a new lifetime to an item in an array.
 	CodeInArray Code = 14
@@ -76,7 +77,7 @@ var (
 	// ErrProtected is the error of [CodeProtected]. It matches [ErrWrongKind].
 	ErrProtected = fmt.Errorf("%w: an item on the path is a leaf, and replacing it needs write permission on that item", ErrWrongKind)
 
-	errRecipeInUse = fmt.Errorf("%w: the value would overwrite a lock or a similar recipe that is in use; keep the recipe outside the item, write only the item's other fields, or delete the recipe first", ErrWrongKind)
+	errRecipeInUse = fmt.Errorf("%w: the value would overwrite a lock or a similar recipe that is in use, a queue with tasks, or an ID generator; keep the recipe outside the item, write only the item's other fields, or delete the recipe first", ErrWrongKind)
 	errInArray     = fmt.Errorf("%w: an item in an array cannot have a lifetime or own another item, because elements are renumbered; store the elements in an object", ErrWrongKind)
 )
 

@@ -22,7 +22,21 @@ const (
 	// declaredBackupVersion has the same layout, and operations that need DeclareLevel. A backup without
 	// them keeps the first version, which every release can read.
 	declaredBackupVersion = 2
+	// keepsBackupVersion has the same layout again, and on-leave operations that need KeepLevel.
+	keepsBackupVersion = 3
 )
+
+// version returns the lowest version that has all operations of b.
+func (b Backup) version() uint16 {
+	level := b.Level()
+	switch {
+	case level >= KeepLevel:
+		return keepsBackupVersion
+	case level >= DeclareLevel:
+		return declaredBackupVersion
+	}
+	return backupVersion
+}
 
 // Backup is a portable copy of the state: the items, their lifetimes and the
 // quotas. It contains no sessions, membership or other Raft state.
@@ -44,11 +58,7 @@ func (b Backup) Encode(w io.Writer) error {
 	about := binary.AppendUvarint(nil, b.Taken)
 	about = binary.AppendUvarint(about, uint64(len(b.Cluster)))
 	about = append(about, b.Cluster...)
-	version := uint16(backupVersion)
-	if b.Level() >= DeclareLevel {
-		version = declaredBackupVersion
-	}
-	head := binary.BigEndian.AppendUint16([]byte(backupMagic), version)
+	head := binary.BigEndian.AppendUint16([]byte(backupMagic), b.version())
 	if _, err := w.Write(appendChecksummed(head, about)); err != nil {
 		return err
 	}
@@ -98,7 +108,7 @@ func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	if b.Lives, err = readLifetimes(source, limit-b.Tree.Root().Memory()); err != nil {
 		return b, fmt.Errorf("item lifetimes: %w", err)
 	}
-	if (version == declaredBackupVersion) != (b.Level() >= DeclareLevel) {
+	if version != b.version() {
 		return b, fmt.Errorf("%w: the operations are not those of backup version %d", tree.ErrCorrupt, version)
 	}
 	if limit < math.MaxInt64 && restoredMemory(KnownLevel, b, nil, noSettings, limit) > limit {
@@ -118,7 +128,7 @@ func readBackupHead(source io.Reader) (version uint16, err error) {
 	if string(head[:len(backupMagic)]) != backupMagic {
 		return 0, fmt.Errorf("%w: not a gstate backup (wrong magic bytes)", tree.ErrCorrupt)
 	}
-	if version = binary.BigEndian.Uint16(head[len(backupMagic):]); version != backupVersion && version != declaredBackupVersion {
+	if version = binary.BigEndian.Uint16(head[len(backupMagic):]); version < backupVersion || version > keepsBackupVersion {
 		return 0, fmt.Errorf("%w: backup version %d is not supported by this release", tree.ErrVersion, version)
 	}
 	return version, nil

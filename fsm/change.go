@@ -27,6 +27,9 @@ type Change struct {
 	// that were removed with them. It is empty below [StampLevel], and may be incomplete after
 	// [Machine.DeferTemporary].
 	Temporary []tree.Path
+	// Bound lists the other removed items that had an owner or on-leave operations, except for those in Expelled. It is
+	// empty below [BoundLevel], and may be incomplete after [Machine.DeferTemporary].
+	Bound []tree.Path
 	// Leased lists the permanent items that the change has both modified and given a lease or an owner.
 	// It omits items that the change has created, as it does the entry of a lock.
 	Leased []tree.Path
@@ -34,7 +37,7 @@ type Change struct {
 	// A restore lists all recipes that existed before it.
 	Recipes []Declaration
 	Stamp
-	// deferred is nil if Temporary is complete.
+	// deferred is nil if Temporary and Bound are complete.
 	deferred *deferredPaths
 }
 
@@ -50,13 +53,21 @@ func (c Change) AllTemporary() []tree.Path {
 	if c.deferred == nil {
 		return c.Temporary
 	}
-	return c.deferred.list()
+	return c.deferred.list().temporary
+}
+
+// AllBound is like [Change.AllTemporary], for c.Bound.
+func (c Change) AllBound() []tree.Path {
+	if c.deferred == nil {
+		return c.Bound
+	}
+	return c.deferred.list().bound
 }
 
 // Bytes estimates the memory retained by keeping c together with a tree from before
 // it.
 func (c Change) Bytes() int {
-	bytes := (len(c.Expelled) + len(c.Temporary) + len(c.Leased) + len(c.Recipes)) * expelledBytes
+	bytes := (len(c.Expelled) + len(c.Temporary) + len(c.Bound) + len(c.Leased) + len(c.Recipes)) * expelledBytes
 	if c.deferred != nil {
 		bytes += c.deferred.most * expelledBytes
 	}
@@ -204,7 +215,7 @@ func (d *Draft) noteChange(revision uint64, temporary temporaryList, leased []tr
 	}
 	d.changes = append(d.changes, Change{
 		Revision: revision, Reasons: d.reasons, Opaque: opaque, Stamp: stamp,
-		Temporary: temporary.paths, deferred: temporary.deferred, Leased: leased, Recipes: recipes,
+		Temporary: temporary.temporary, Bound: temporary.bound, deferred: temporary.deferred, Leased: leased, Recipes: recipes,
 	})
 	d.ends = append(d.ends, changeEnd{len(d.edit.Journal()), len(d.expelled)})
 }

@@ -71,8 +71,8 @@ func appendCondition(dst []byte, c Condition) []byte {
 }
 
 // protectedPrefix and Operation.Protected precede the kind of an operation, unless that field is 0. So do
-// sparesPrefix and Operation.Spares. No operation has both.
-const protectedPrefix, sparesPrefix = 128, 129
+// sparesPrefix and Operation.Spares, and keepsPrefix and Operation.Keeps. No operation has two of them.
+const protectedPrefix, sparesPrefix, keepsPrefix = 128, 129, 130
 
 func appendOperations(dst []byte, operations []Operation) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(operations)))
@@ -81,6 +81,8 @@ func appendOperations(dst []byte, operations []Operation) []byte {
 			dst = append(dst, protectedPrefix, o.Protected)
 		} else if o.Spares > 0 {
 			dst = append(dst, sparesPrefix, byte(o.Spares))
+		} else if o.Keeps > 0 {
+			dst = append(dst, keepsPrefix, byte(o.Keeps))
 		}
 		dst = append(dst, byte(o.Kind))
 		dst = tree.AppendPath(dst, o.Path)
@@ -262,7 +264,7 @@ func decodeFlatOperation(d *decoder) (o Operation) {
 
 func (d *decoder) flatOperation(o *Operation) {
 	kind, prefix := d.operationKind()
-	o.Kind, o.Protected, o.Spares = kind, prefix.protected, prefix.spares
+	o.Kind, o.Protected, o.Spares, o.Keeps = kind, prefix.protected, prefix.spares, prefix.keeps
 	o.Path = d.path()
 	if o.Kind.CarriesValue() {
 		o.Value = d.value()
@@ -273,16 +275,19 @@ func (d *decoder) flatOperation(o *Operation) {
 type operationPrefix struct {
 	protected uint8
 	spares    Spare
+	keeps     Keep
 }
 
 // operationKind decodes the start of an operation. A prefix that protects nothing is returned as an unknown kind.
 func (d *decoder) operationKind() (kind OperationKind, prefix operationPrefix) {
 	kind = OperationKind(d.byte())
 	switch {
-	case kind != protectedPrefix && kind != sparesPrefix, len(d.rest) == 0 || d.rest[0] == 0:
+	case kind < protectedPrefix || kind > keepsPrefix, len(d.rest) == 0 || d.rest[0] == 0:
 		return kind, prefix
 	case kind == protectedPrefix:
 		prefix.protected = d.byte()
+	case kind == keepsPrefix:
+		prefix.keeps = Keep(d.byte())
 	default:
 		prefix.spares = Spare(d.byte())
 	}

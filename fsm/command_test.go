@@ -255,7 +255,7 @@ func TestEncodeBodyRejectsInvalidTransactions(t *testing.T) {
 		{"a lease of half a millisecond", nil, []Operation{{Kind: OpExpire, Path: a, Value: tree.FloatValue(0.5)}}, tree.ErrInvalid, "lease TTL is 0.5"},
 		{"a lease of nothing written", nil, []Operation{{Kind: OpExpire, Value: tree.IntValue(1)}}, tree.ErrInvalid, "operation 1: invalid: expire needs a path: an empty path refers to the previous operation's item, but this is the first operation"},
 		{"a result at a path beside that of the query", []Condition{{Kind: CondResult, Path: a}}, nil, tree.ErrInvalid, "condition 1"},
-		{"an unknown condition", []Condition{{Kind: 8, Path: a}}, nil, tree.ErrInvalid, "condition 1: invalid: unknown condition(8)"},
+		{"an unknown condition", []Condition{{Kind: 99, Path: a}}, nil, tree.ErrInvalid, "condition 1: invalid: unknown condition(99)"},
 		{"a remove of the root", nil, []Operation{{Kind: OpRemove}}, tree.ErrInvalid, "remove needs a non-empty path"},
 		{"a reserved key", nil, []Operation{{Kind: OpDelete, Path: a}, {Kind: OpDelete, Path: tree.Path{"_"}}}, tree.ErrInvalid, "operation 2"},
 		{"a key too long", []Condition{{Kind: CondExists, Path: tree.Path{long[:tree.MaxKeyBytes+1]}}}, nil, tree.ErrTooLarge, "condition 1"},

@@ -36,6 +36,12 @@ const (
 	// replica evaluates the query. The command fails with [CodeTooLarge] if its queries
 	// exceed [MaxQueryWork].
 	CondResult ConditionKind = 7
+	// CondNoNewData requires that no leaf or empty array at or below Path was written after Revision, except
+	// within the recipes below Path whose class is not [ClassData]. It does not detect a removal, and searches
+	// about a million items. It fails if Revision is greater than the tree's revision, and requires [NoNewDataLevel].
+	//
+	// It is exported for gstate's own packages.
+	CondNoNewData ConditionKind = 8
 )
 
 // conditionKinds is indexed by ConditionKind. Index 0 is unused.
@@ -54,6 +60,7 @@ var conditionKinds = [...]struct {
 	CondItemUnmodified: {name: "item-unmodified", revision: "since"},
 	CondHeld:           {name: "held", revision: "by token"},
 	CondResult:         {name: "result"},
+	CondNoNewData:      {name: "no-new-data", revision: "since", level: NoNewDataLevel},
 }
 
 func (k ConditionKind) known() bool { return k > 0 && int(k) < len(conditionKinds) }
@@ -90,7 +97,7 @@ type Condition struct {
 	// Path is the item to test. It must be empty for CondResult, whose query has its
 	// own path.
 	Path tree.Path
-	// Revision is used by CondUnmodified, CondItemUnmodified and CondHeld.
+	// Revision is used by CondUnmodified, CondItemUnmodified, CondHeld and CondNoNewData.
 	Revision uint64
 	// Value is the expected value for CondEquals.
 	Value tree.Value

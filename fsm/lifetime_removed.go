@@ -33,10 +33,10 @@ type removedItems struct {
 	widened int
 	// untracked reports that keys is incomplete. It is false from orderedLevel on.
 	untracked bool
-	// temporary lists the temporary items among keys. If that is incomplete, records has all lifetime records
-	// from before the removal.
-	temporary []lifetime
-	records   tree.Item
+	// temporary lists the temporary items among keys, and bound the other bound ones. If those are incomplete, records has
+	// all lifetime records from before the removal.
+	temporary, bound []lifetime
+	records          tree.Item
 	// leased lists the permanent items to which the change gives a lease or an owner. persists reports an
 	// OpPersist, after which a temporary item only looks permanent.
 	leased   []lifetime
@@ -173,10 +173,11 @@ func (d *Draft) noteRemoved(path tree.Path, item tree.Item) {
 	} else {
 		record, _ = records.Child(key)
 	}
-	if isTemporary(records, record) && decodeFields(record).created == item.Created() {
-		d.removed.temporary = append(d.removed.temporary, lifetime{path: slices.Clone(path), created: item.Created()})
-	}
 	if record.Exists() {
+		list := d.listFor(records, record)
+		if list != nil && decodeFields(record).created == item.Created() {
+			*list = append(*list, lifetime{path: slices.Clone(path), created: item.Created()})
+		}
 		d.removed.keys = append(d.removed.keys, key)
 	}
 	if has(cursors, hashed) && (!record.Exists() || key != hashed) {

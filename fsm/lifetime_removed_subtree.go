@@ -91,18 +91,22 @@ func (d *Draft) sweepRemoved(keys []string) {
 	}
 }
 
-// mostTemporary returns an upper bound on the number of temporary items in s.
+// mostTemporary returns an upper bound on the number of temporary and bound items in s.
 func (s removedSubtree) mostTemporary() int {
 	return min(s.keys.count(s.records)+hashedRange.count(s.records), s.item.Count()+1)
 }
 
-// appendTemporary appends the paths of the temporary items in s that no longer exist.
-func (s removedSubtree) appendTemporary(paths []tree.Path) []tree.Path {
+// appendRemoved appends the paths of the temporary items in s that no longer exist, and from BoundLevel on those of the bound ones.
+func (s removedSubtree) appendRemoved(lists removedPaths, level Level) removedPaths {
 	var shared tree.Path // one allocation for many paths
-	paths = slices.Grow(paths, s.mostTemporary())
+	lists.temporary = slices.Grow(lists.temporary, s.mostTemporary())
 	visitRecords(s.records, s.path, s.item, func(path tree.Path, record tree.Item) {
+		paths := &lists.temporary
 		if !isTemporary(s.records, record) {
-			return
+			if level < BoundLevel || !isBound(record) {
+				return
+			}
+			paths = &lists.bound
 		}
 		if s.stale || s.now.Len() > 0 || len(path) == len(s.path) {
 			created, below := decodeFields(record).created, path[len(s.path):]
@@ -111,15 +115,15 @@ func (s removedSubtree) appendTemporary(paths []tree.Path) []tree.Path {
 			}
 		}
 		if cap(shared) < len(path) {
-			shared = make(tree.Path, len(path)*min(len(paths)+1, 1024))
+			shared = make(tree.Path, len(path)*min(len(*paths)+1, 1024))
 		}
 		n := copy(shared, path)
-		paths, shared = append(paths, shared[:n:n]), shared[n:]
+		*paths, shared = append(*paths, shared[:n:n]), shared[n:]
 	})
-	if len(paths) < cap(paths)/2 {
-		return append([]tree.Path(nil), paths...) // the history retains the list
+	if len(lists.temporary) < cap(lists.temporary)/2 {
+		lists.temporary = append([]tree.Path(nil), lists.temporary...) // the history retains the list
 	}
-	return paths
+	return lists
 }
 
 // createdAt returns the creation revision of the item at path below root, or 0.

@@ -149,6 +149,7 @@ func (p *growthPass) add(operations []Operation) (gross, net int64) {
 	var written tree.Path
 	generated := false // written ends in a key that the branch generates
 	for _, o := range operations {
+		o.Kind = p.state.pricedKind(&o)
 		switch {
 		case o.OfWritten():
 			o.Path = written

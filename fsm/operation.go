@@ -197,6 +197,10 @@ type Operation struct {
 	//
 	// It is exported for gstate's own packages.
 	Spares Spare
+	// Keeps says what an OpPut or OpReplace does with the recipes that its value omits.
+	//
+	// It is exported for gstate's own packages.
+	Keeps Keep
 	// Path is the target item, or the parent for OpCreate. An empty path is the root,
 	// except in the lifetime operations (OpExpire to OpOnLeave, and OpDeleteWhenEmpty). There
 	// it means the item that the previous operation wrote, such as the child made by OpCreate.
@@ -234,6 +238,12 @@ func (o *Operation) validate(from provenance) error {
 	}
 	if o.Spares > SpareLifetimes || o.Spares > 0 && o.Kind != OpRemove && o.Kind != OpDelete && o.Kind != OpPut {
 		return fmt.Errorf("%w: %v cannot spare items of class %d", tree.ErrInvalid, o.Kind, o.Spares)
+	}
+	if o.Keeps > 0 {
+		err := o.validateKeeps()
+		if err != nil {
+			return err
+		}
 	}
 	path := o.valuePath()
 	if from == fromCaller || len(path) > tree.MaxDepth {

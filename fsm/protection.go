@@ -19,6 +19,7 @@ import (
 //
 // The rules apply to writes and on-leave operations. A restore and a prepared revert bypass them, because
 // they bring back what a cluster has already stored. A prepared revert still spares the temporary items.
+// keep.go has the rule for queues and sequences.
 
 // checkProtection returns the reason why o must not be applied now, or nil.
 func (d *Draft) checkProtection(o Operation) error {
@@ -132,20 +133,24 @@ func (d *Draft) checkRecipesSurvive(o Operation) error {
 			continue
 		}
 		item, _ := d.edit.Get(o.Path)
-		value := o.Value
-		if len(o.Path) == 0 && value.Kind() == tree.Array { // the root is merged by index
-			members := make(map[string]tree.Value, value.Len())
-			for i, element := range value.Elements() {
-				members[strconv.Itoa(i)] = element
-			}
-			value = tree.ObjectValue(members)
-		}
-		err := d.checkEntriesSurvive(d.removed.extensible(o.Path), node, item, value, o.Kind == OpSet || o.Kind == OpUpdate)
+		err := d.checkEntriesSurvive(d.removed.extensible(o.Path), node, item, o.valueByKey(), o.Kind == OpSet || o.Kind == OpUpdate)
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// valueByKey returns the value of o. An array for the root becomes an object, because the root is merged by index.
+func (o *Operation) valueByKey() tree.Value {
+	if len(o.Path) > 0 || o.Value.Kind() != tree.Array {
+		return o.Value
+	}
+	members := make(map[string]tree.Value, o.Value.Len())
+	for i, element := range o.Value.Elements() {
+		members[strconv.Itoa(i)] = element
+	}
+	return tree.ObjectValue(members)
 }
 
 // checkEntriesSurvive is checkRecipesSurvive for one node of a trie, whose item at path gets value. Below the recipe's

@@ -45,8 +45,9 @@ func (b Backup) Declarations() (declared []Declaration) {
 
 // Level returns the lowest feature level at which b can be restored.
 func (b Backup) Level() Level {
-	if levelOf(b.Lives) >= ProtectLevel {
-		return ProtectLevel
+	level := levelOf(b.Lives)
+	if level >= ProtectLevel {
+		return level
 	}
 	if slices.ContainsFunc(b.Lives, func(o Operation) bool { return o.Kind == OpDeclare || o.Kind == OpDeleteWhenEmpty }) {
 		return DeclareLevel

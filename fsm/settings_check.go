@@ -22,7 +22,7 @@ func (d *Draft) operateWithinLimits(operations []Operation, i int, run *setRun) 
 	return d.operateWithinBudget(run.next(d, operations[i:]))
 }
 
-// operateWithinBudget applies o unless checkProtection refuses it or the command has exceeded MaxCost. A removal
+// operateWithinBudget applies o unless checkProtection or keptBy refuses it, or the command has exceeded MaxCost. A removal
 // is exempt from that limit, except when it has to examine lifetimes that the same change created.
 func (d *Draft) operateWithinBudget(o Operation) (result tree.Value, err error) {
 	if removal := o.Kind == OpRemove || o.Kind == OpDelete; !removal || len(d.newRecords) > 0 {
@@ -33,6 +33,13 @@ func (d *Draft) operateWithinBudget(o Operation) (result tree.Value, err error) 
 	err = d.checkProtection(o)
 	if err != nil {
 		return tree.Value{}, err
+	}
+	kept, err := d.keptBy(&o)
+	switch {
+	case err != nil:
+		return tree.Value{}, err
+	case len(kept) > 0:
+		return tree.Value{}, d.putAround(o, kept)
 	}
 	return d.operate(o)
 }

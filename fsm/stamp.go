@@ -80,75 +80,99 @@ func isTemporary(records, record tree.Item) bool {
 	return leased && !strings.HasPrefix(record.Key(), sessionPrefix)
 }
 
-// temporaryIn returns the lifetimes of the temporary items among all records.
-func temporaryIn(records tree.Item) (lifetimes []lifetime) {
-	for _, record := range records.Children() {
-		if isTemporary(records, record) {
-			lifetimes = append(lifetimes, decodeLifetime(record))
-		}
-	}
-	return lifetimes
+// isBound reports whether record is that of an item with an owner or on-leave operations. A revert cannot bring those back either.
+func isBound(record tree.Item) bool { return has(record, fieldOwners) || has(record, fieldOnLeave) }
+
+// IsBound reports whether the item at path has an owner or on-leave operations.
+func (s State) IsBound(path tree.Path) bool {
+	record := s.recordAt(path)
+	return isBound(record) && s.alive(decodeLifetime(record))
 }
 
-// temporaryList is [Change].Temporary, and the complete list if the machine has deferred a part.
+// listFor returns the list of d.removed that tracks the item of record, one of the lifetime records, or nil.
+func (d *Draft) listFor(records, record tree.Item) *[]lifetime {
+	switch {
+	case isTemporary(records, record):
+		return &d.removed.temporary
+	case d.level >= BoundLevel && isBound(record):
+		return &d.removed.bound
+	}
+	return nil
+}
+
+// removedPaths is [Change].Temporary and Bound.
+type removedPaths struct{ temporary, bound []tree.Path }
+
+// temporaryList is the paths that a change lists at once, and the complete lists if the machine has deferred a part.
 type temporaryList struct {
-	paths    []tree.Path
+	removedPaths
 	deferred *deferredPaths
 }
 
-// deferredPaths is a list that is built on first use. Until then it retains an old version of all records.
+// deferredPaths has lists that are built on first use. Until then it retains an old version of all records.
 type deferredPaths struct {
-	list func() []tree.Path
-	// most estimates the length of the list.
+	list func() removedPaths
+	// most estimates the length of the lists.
 	most int
 }
 
 // maxImmediateTemporary is the number of items in removed subtrees up to which listing them is never deferred.
 const maxImmediateTemporary = 1024
 
-// removedTemporary lists the temporary items that the current change has removed, and the dependents that
-// went with them.
+// removedTemporary lists the temporary items that the current change has removed, the dependents that
+// went with them, and the bound items.
 func (d *Draft) removedTemporary() (list temporaryList) {
-	if !d.removed.tracked || d.journalLimit == 0 {
+	r := &d.removed
+	if !r.tracked || d.journalLimit == 0 || len(r.temporary)+len(r.bound)+len(r.subtrees)+len(d.expelled) == 0 && !r.records.Exists() {
 		return list
 	}
-	if r := &d.removed; len(r.temporary)+len(r.subtrees)+len(d.expelled) == 0 && !r.records.Exists() {
-		return list
-	}
-	for _, item := range append(d.removed.temporary, temporaryIn(d.removed.records)...) {
-		if !d.alive(item) {
-			list.paths = append(list.paths, item.path)
+	for _, record := range r.records.Children() {
+		tracked := d.listFor(r.records, record)
+		if tracked != nil {
+			*tracked = append(*tracked, decodeLifetime(record))
 		}
 	}
+	known := removedPaths{d.removedAmong(r.temporary), d.removedAmong(r.bound)}
 	first := len(d.expelled)
 	for first > 0 && d.expelled[first-1].Revision > d.edit.Revision() {
 		first--
 	}
-	paths, subtrees, expelled, most := list.paths, d.removed.subtrees, d.expelled[first:], 0
+	subtrees, expelled, level, most := r.subtrees, d.expelled[first:], d.level, 0
 	for i := range subtrees {
 		subtrees[i].now, _ = d.edit.Mark().Get(subtrees[i].path)
 		most += subtrees[i].mostTemporary()
 	}
 	expired := d.reasons.Has(ReasonLease) || d.reasons.Has(ReasonSession)
 	if !d.deferTemporary || most <= maxImmediateTemporary {
-		return temporaryList{paths: completeTemporary(paths, subtrees, expelled, expired)}
+		return temporaryList{removedPaths: known.completed(subtrees, expelled, expired, level)}
 	}
-	complete := func() []tree.Path { return completeTemporary(slices.Clip(paths), subtrees, expelled, expired) }
-	return temporaryList{paths, &deferredPaths{sync.OnceValue(complete), most}}
+	clipped := removedPaths{slices.Clip(known.temporary), slices.Clip(known.bound)}
+	complete := func() removedPaths { return clipped.completed(subtrees, expelled, expired, level) }
+	return temporaryList{known, &deferredPaths{sync.OnceValue(complete), most}}
 }
 
-// completeTemporary appends the temporary items of the subtrees to paths. It adds the automatic removals
-// if the change has removed any temporary item, or a lease has expired.
-func completeTemporary(paths []tree.Path, subtrees []removedSubtree, expelled []Expelled, expired bool) []tree.Path {
-	for _, subtree := range subtrees {
-		paths = subtree.appendTemporary(paths)
-	}
-	if len(paths) > 0 || expired {
-		for _, gone := range slices.Backward(expelled) {
-			paths = append(paths, gone.Path)
+// removedAmong returns the paths of the items that no longer exist.
+func (d *Draft) removedAmong(items []lifetime) (paths []tree.Path) {
+	for _, item := range items {
+		if !d.alive(item) {
+			paths = append(paths, item.path)
 		}
 	}
 	return paths
+}
+
+// completed appends the items of the subtrees to the lists. It adds the automatic removals to the temporary
+// items if the change has removed any, or a lease has expired.
+func (lists removedPaths) completed(subtrees []removedSubtree, expelled []Expelled, expired bool, level Level) removedPaths {
+	for _, subtree := range subtrees {
+		lists = subtree.appendRemoved(lists, level)
+	}
+	if len(lists.temporary) > 0 || expired {
+		for _, gone := range slices.Backward(expelled) {
+			lists.temporary = append(lists.temporary, gone.Path)
+		}
+	}
+	return lists
 }
 
 // noteLeased tracks the item of o if it is permanent, and o is about to give it a lease or an owner.

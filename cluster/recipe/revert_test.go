@@ -16,9 +16,9 @@ import (
 
 func TestRevertAfterAGeneratorWasLostRepeatsNoID(t *testing.T) {
 	app, at := tree.Path{"app"}, tree.Path{"app", "ids"}
-	for name, mistake := range map[string]cluster.Op{
-		"removed": cluster.Remove(at), "parent removed": cluster.Remove(app), "parent is a leaf": cluster.Set(app, nil),
-		"lowered": cluster.Put(app, map[string]int{"ids": 1}), "cleared": cluster.Set(at, nil),
+	for name, mistake := range map[string][]cluster.Op{
+		"removed": {cluster.Remove(at)}, "parent removed": {cluster.Remove(app)}, "parent is a leaf": {cluster.Remove(at), cluster.Set(app, nil)},
+		"lowered": {cluster.Put(app, map[string]int{"ids": 1})}, "cleared": {cluster.Set(at, nil)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
@@ -31,7 +31,7 @@ func TestRevertAfterAGeneratorWasLostRepeatsNoID(t *testing.T) {
 					for _, path := range []tree.Path{nil, app, at} {
 						for _, usedAgain := range []bool{false, true} {
 							last := next()
-							if must(node.Apply(ctx, mistake))(t); usedAgain {
+							if must(node.Apply(ctx, mistake...))(t); usedAgain {
 								next()
 							}
 							must(node.Revert(ctx, path, past))(t)
@@ -89,7 +89,7 @@ func TestRevertBringsBackDurableRecipesWithTheirDeclarations(t *testing.T) {
 					must(node.Remove(ctx, r))(t)
 				case "overwrite":
 					c.Advance(30 * time.Second) // no value overwrites a lock until its lease expires
-					must(node.Set(ctx, r, 1))(t)
+					must(node.Apply(ctx, cluster.Delete(r.Child("ids")), cluster.Delete(r.Child("put")), cluster.Set(r, 1)))(t)
 				case "restore":
 					must(node.Restore(ctx, empty, nil))(t)
 					c.Advance(30 * time.Second) // the preserved leases expire
@@ -115,7 +115,7 @@ func TestLargeRevertDeclaresManyRecipes(t *testing.T) {
 		many := make([]int, tier.Pick(10, 25000)) // the larger revert is prepared in the background
 		must(node.Set(ctx, r.Child("data"), many))(t)
 		past := node.Tree().Revision()
-		must(node.Put(ctx, r, map[string]any{"data": slices.Repeat([]int{1}, len(many))}))(t)
+		must(node.Apply(ctx, cluster.Delete(r.Child("ids")), cluster.Put(r.Child("data"), slices.Repeat([]int{1}, len(many)))))(t)
 		must(node.Revert(ctx, r, past))(t)
 		if got := len(declared(node, cluster.DeclarationFilter{})); got != recipes {
 			t.Errorf("%d recipes are declared, want %d", got, recipes)

@@ -280,7 +280,8 @@ func TestEveryOperationAndConditionHasAForm(t *testing.T) {
 		}
 	}
 	for kind := fsm.CondExists; !strings.Contains(kind.String(), "("); kind++ {
-		if kind != fsm.CondResult { // named "matches" here, because "result" is its argument
+		// The first is named "matches" here, because "result" is its argument. Only a revert has the second.
+		if kind != fsm.CondResult && kind != fsm.CondNoNewData {
 			check("if", kind.String())
 		}
 	}

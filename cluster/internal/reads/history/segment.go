@@ -184,8 +184,8 @@ func (c *byteCounter) Write(p []byte) (int, error) {
 const (
 	// stampedBit, which is no reason, says that a length byte and a stamp follow the reasons of a change.
 	stampedBit = 1
-	// These marks replace the reason of an automatic removal for a path of fsm.Change.Temporary, Leased or Recipes.
-	temporaryMark, leasedMark, recipeMark = 0, 255, 254
+	// These marks replace the reason of an automatic removal for a path of fsm.Change.Temporary, Leased, Recipes or Bound.
+	temporaryMark, leasedMark, recipeMark, boundMark = 0, 255, 254, 253
 )
 
 // appendHead appends all that precedes the writes of a change.
@@ -217,6 +217,9 @@ func appendRemovals(dst []byte, change fsm.Change) []byte {
 	dst = slices.Grow(dst, size)
 	for _, path := range temporary {
 		dst = tree.AppendPath(append(dst, temporaryMark), path)
+	}
+	for _, path := range change.AllBound() {
+		dst = tree.AppendPath(append(dst, boundMark), path)
 	}
 	for _, path := range change.Leased {
 		dst = tree.AppendPath(append(dst, leasedMark), path)
@@ -337,6 +340,8 @@ func (c storedChange) describe() (change fsm.Change, writes []tree.EncodedWrite,
 		switch r, expelled, err = consumeRemoval(expelled); r.mark {
 		case temporaryMark:
 			change.Temporary = append(change.Temporary, r.Path)
+		case boundMark:
+			change.Bound = append(change.Bound, r.Path)
 		case leasedMark:
 			change.Leased = append(change.Leased, r.Path)
 		case recipeMark:
