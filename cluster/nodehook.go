@@ -37,6 +37,8 @@ type internalMethods interface {
 	// RemovePlain is like [Remove], but fails with [ErrConflict] if CheckNoLifetimes would fail when the write is
 	// applied. Below fsm.ProtectLevel it is Remove.
 	RemovePlain(tree.Path) Op
+	// Imported returns op as a part of an import: a put or a replace deletes the queues and ID generators that it omits.
+	Imported(op Op) Op
 	// WatchAll watches several queries at one revision, until yield returns false or the watch fails. head has
 	// no result. Unless it is a progress event, events has one for each query, in which Progress marks an unchanged
 	// result. That slice is valid only during the call. values reports which queries need Event.Value.
@@ -72,6 +74,13 @@ func (m internals) CheckNoLifetimes(path tree.Path) error {
 func (internals) RemovePlain(path tree.Path) Op {
 	op := Remove(path)
 	op.operation.Spares = fsm.SpareLifetimes
+	return op
+}
+
+func (internals) Imported(op Op) Op {
+	if op.operation.Kind == fsm.OpPut || op.operation.Kind == fsm.OpReplace {
+		op.operation.Keeps = fsm.KeepNothing
+	}
 	return op
 }
 

@@ -176,6 +176,9 @@ func (tx *Tx) do(op Op) error {
 	for _, condition := range command.Conditions {
 		tx.readCondition(condition)
 	}
+	if op.operation.Keeps == fsm.KeepRecipes {
+		tx.draft.FollowRecipes(tx.state())
+	}
 	result, err := step.result(tx.draft.Apply(command), command)
 	if err != nil {
 		tx.readFailure(resolved.operation, err)

@@ -149,6 +149,10 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 // Put creates or overwrites the item, if all conditions hold. Stored fields that
 // value lacks are deleted, also those that another release of the service wrote, unless a [tree.Unknown] carries
 // them; [Ref.Update] and [Ref.Upsert] keep them. It blocks and returns as [Node.Put] does.
+//
+// If T is a struct, Put keeps the queues and ID generators of package recipe inside the item, and does not lower a
+// generator's number. It fails with [ErrWrongKind] instead if value removes a map entry, or clears a field, that contains
+// a generator or tasks, or if T is no struct and value omits those. Below feature level 10, Put deletes them.
 func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
 	return r.item.store(ctx, fsm.OpPut, reflect.TypeFor[T](), value, conditions)
 }

@@ -92,7 +92,18 @@ func (h itemHandle) ops(kind fsm.OperationKind, typ reflect.Type, value any, con
 	write := bareOp(kind, h.path).If(conditions...)
 	write.operation.Value, write.err = codec.EncodeAs(typ, value)
 	write.err = cmp.Or(h.invalid, write.err)
+	if kind == fsm.OpPut && isRecord(typ) {
+		write.operation.Keeps = fsm.KeepRecipes
+	}
 	return h.withLease(write)
+}
+
+// isRecord reports whether typ has fixed keys. A key that a map lacks was removed on purpose, and must not stay for the sake of a recipe.
+func isRecord(typ reflect.Type) bool {
+	if typ.Kind() == reflect.Pointer {
+		typ = typ.Elem()
+	}
+	return typ.Kind() == reflect.Struct && typ != reflect.TypeFor[tree.Value]()
 }
 
 // withLease returns write, followed by the handle's lease.

@@ -62,6 +62,7 @@ func (fakeInternals) Shared() *nodehook.Shared                            { retu
 func (fakeInternals) Queued(logger *slog.Logger) *slog.Logger             { return logger }
 func (fakeInternals) Indexes() []tree.Index                               { return nil }
 func (fakeInternals) CheckNoLifetimes(tree.Path) error                    { return nil }
+func (fakeInternals) Imported(op cluster.Op) cluster.Op                   { return op }
 func (fakeInternals) RemovePlain(path tree.Path) cluster.Op               { return cluster.Remove(path) }
 func (fakeInternals) ProgressAt(*nodehook.Milestones) cluster.WatchOption { return nil }
 func (fakeInternals) Leaderless() (elapsed, limit time.Duration)          { return 0, math.MaxInt64 }

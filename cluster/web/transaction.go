@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
@@ -34,6 +35,11 @@ func (h *handler) transact(ctx context.Context, c *call) error {
 	}
 	if err := c.requireDeclare(transaction); err != nil {
 		return err
+	}
+	if c.r.Header.Get(api.ImportHeader) != "" {
+		for i, op := range transaction.Then {
+			transaction.Then[i] = nodehook.Open(h.node.Internals()).Imported(op)
+		}
 	}
 	result, err := h.commit(c.withImport(ctx, transaction), c, transaction)
 	if err != nil {

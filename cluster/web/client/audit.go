@@ -29,6 +29,7 @@ func SinceTime(at time.Time) Option {
 func ByAuthor(name string) Option { return only("ByAuthor", Param("author", name), "History", "Audit") }
 
 // AsImport makes the audit trail record a Transact or Restore as an import from source, such as a file name.
+// A put or a replace in an import also deletes the queues and ID generators that its value omits.
 // It has no effect if source is empty.
 func AsImport(source string) Option {
 	return only("AsImport", func(r *request) { r.importSource = source }, "Transact", "Restore")

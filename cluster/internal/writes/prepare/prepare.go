@@ -39,7 +39,7 @@ type Prepared struct {
 
 // Plain reports that the command needs no preparation at the given feature level.
 func (w *Write) Plain(level fsm.Level) bool {
-	return len(w.Declarations) == 0 && len(w.Groups) == 0 && (level >= fsm.ProtectLevel || w.Command.Level() < fsm.ProtectLevel) &&
+	return len(w.Declarations) == 0 && len(w.Groups) == 0 && (level >= fsm.KeepLevel || w.Command.Level() <= max(level, fsm.MinLevel)) &&
 		!persists(w.Command.Operations) && !persists(w.Command.Else)
 }
 
@@ -93,8 +93,8 @@ func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, er
 	if len(operations) == 0 {
 		return sent, nil
 	}
-	if p.state.Level < fsm.ProtectLevel {
-		operations = unprotected(operations)
+	if p.state.Level < fsm.KeepLevel {
+		operations = lowered(operations, p.state.Level)
 	}
 	sent.operations = make([]fsm.Operation, 0, len(operations))
 	duplicates := predictor{groups: p.groups, tree: p.state.Tree}
@@ -123,12 +123,16 @@ func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, er
 	return sent, nil
 }
 
-// unprotected returns a copy of operations for a cluster below fsm.ProtectLevel, whose older members
-// know neither Protected nor Spares.
-func unprotected(operations []fsm.Operation) []fsm.Operation {
+// lowered returns a copy of operations for a cluster at a level below fsm.KeepLevel, without the fields that its
+// older members do not know.
+func lowered(operations []fsm.Operation, level fsm.Level) []fsm.Operation {
 	operations = slices.Clone(operations)
 	for i := range operations {
-		operations[i].Protected, operations[i].Spares, operations[i].Leave = 0, 0, unprotected(operations[i].Leave)
+		o := &operations[i]
+		o.Keeps, o.Leave = 0, lowered(o.Leave, level)
+		if level < fsm.ProtectLevel {
+			o.Protected, o.Spares = 0, 0
+		}
 	}
 	return operations
 }

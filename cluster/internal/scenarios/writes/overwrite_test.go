@@ -1,0 +1,167 @@
+package writes
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+type organization struct{ Name string }
+
+// busyRecord is a record that has a queue with one task, an IDs that has issued 1, and an undeclared field.
+type busyRecord struct {
+	cluster.Ref[organization]
+	t    *testing.T
+	ctx  context.Context
+	node *cluster.Node
+}
+
+func newBusyRecord(t *testing.T, node *cluster.Node) busyRecord {
+	r := busyRecord{cluster.NewRef[organization](node, tree.Path{"orgs", "acme"}), t, testcluster.Within(t, time.Hour), node}
+	scenarios.Must(node.Set(r.ctx, r.Path(), map[string]any{"Name": "old", "Former": true}))
+	scenarios.Must(r.queue().Put(r.ctx, "task"))
+	r.nextID()
+	return r
+}
+
+func withBusyRecord(t *testing.T, test func(r busyRecord)) {
+	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+		v.MustBeAt(uint64(fsm.KnownLevel))
+		test(newBusyRecord(t, v.Nodes["a"]))
+	})
+}
+
+func (r busyRecord) queue() *recipe.Queue {
+	return scenarios.Must(recipe.NewQueue(r.node, r.Path().Child("queues", "mail"), recipe.QueueConfig{}))
+}
+
+func (r busyRecord) nextID() int64 {
+	return scenarios.Must(scenarios.Must(recipe.NewIDs(r.node, r.Path().Child("ids"), 1)).Next(r.ctx))
+}
+
+// expect checks the record's name and keys, and that its recipes are intact.
+func (r busyRecord) expect(want string) {
+	r.t.Helper()
+	item, _ := scenarios.Must(r.node.Read(r.ctx)).Get(r.Path())
+	got := scenarios.Must(r.Get()).Value.Name
+	for key := range item.Children() {
+		got += " " + key
+	}
+	if got != want {
+		r.t.Fatalf("the record has %q, want %q", got, want)
+	}
+	scenarios.Must(0, scenarios.Must(r.queue().Take(r.ctx)).Ack(r.ctx))
+	id := r.nextID()
+	if id < 2 {
+		r.t.Errorf("the generator repeats ID %d", id)
+	}
+}
+
+// leave runs ops as on-leave operations.
+func (r busyRecord) leave(ops ...cluster.Op) error {
+	at := tree.Path{"trigger"}
+	scenarios.Must(r.node.Apply(r.ctx, cluster.Put(at, 1), cluster.OnLeave(at, ops...)))
+	_, err := r.node.Delete(r.ctx, at)
+	return err
+}
+
+func TestUntypedWriteDoesNotOverwriteAQueueOrIDs(t *testing.T) {
+	withBusyRecord(t, func(r busyRecord) {
+		value := organization{"new"}
+		for name, op := range map[string]cluster.Op{
+			"put":              cluster.Put(r.Path(), value),
+			"replace":          cluster.Replace(r.Path(), value),
+			"put of the map":   cluster.Put(r.Path()[:1], map[string]any{}),
+			"set of a leaf":    cluster.Set(r.Path(), 1),
+			"set of a nil map": cluster.Set(r.Path(), map[string]any{"queues": nil}),
+			"put with the IDs": cluster.Put(r.Path(), map[string]any{"ids": 1}),
+		} {
+			_, err := r.node.Apply(r.ctx, op)
+			mustBeWrongKind(r.t, name, err)
+			_, err = r.node.Transact(r.ctx, func(tx *cluster.Tx) error { return tx.Do(op) })
+			mustBeWrongKind(r.t, name+" in a transaction", err)
+			scenarios.Must(0, r.leave(op))
+		}
+		_, err := cluster.NewRef[map[string]int](r.node, r.Path()[:1]).Put(r.ctx, map[string]int{})
+		mustBeWrongKind(r.t, "a typed put that removes an entry of a map", err)
+		r.expect("old Former Name ids queues")
+	})
+}
+
+func TestTypedPutKeepsAQueueAndIDs(t *testing.T) {
+	value := organization{"new"}
+	for name, put := range map[string]func(r busyRecord) error{
+		"Put":      func(r busyRecord) error { _, err := r.Put(r.ctx, value); return err },
+		"WithTTL":  func(r busyRecord) error { _, err := r.WithTTL(time.Hour).Put(r.ctx, value); return err },
+		"on leave": func(r busyRecord) error { return r.leave(r.PutOps(value)...) },
+		"on leave after a restore": func(r busyRecord) error {
+			var file bytes.Buffer
+			at := tree.Path{"trigger"}
+			scenarios.Must(r.node.Apply(r.ctx, cluster.Put(at, 1), cluster.OnLeave(at, r.PutOps(value)...)))
+			scenarios.Must(r.node.Backup(r.ctx, &file))
+			scenarios.Must(r.node.Restore(r.ctx, scenarios.Must(cluster.ReadBackup(&file)), nil))
+			_, err := r.node.Delete(r.ctx, at)
+			return err
+		},
+		"PutIn and UpdateIn": func(r busyRecord) error {
+			_, err := r.node.Transact(r.ctx, func(tx *cluster.Tx) error {
+				scenarios.Must(0, r.PutIn(tx, organization{"first"}))
+				return r.UpdateIn(tx, func(organization) (organization, error) { return value, nil })
+			})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBusyRecord(t, func(r busyRecord) {
+				scenarios.Must(0, put(r))
+				r.expect("new Name ids queues")
+			})
+		})
+	}
+}
+
+func TestRecordWithAQueueAndIDsCanBeRevertedAndDeleted(t *testing.T) {
+	withBusyRecord(t, func(r busyRecord) {
+		past := r.node.Tree().Revision()
+		scenarios.Must(r.Put(r.ctx, organization{"new"}))
+		scenarios.Must(r.node.Revert(r.ctx, r.Path(), past))
+		r.expect("old Former Name ids queues")
+
+		scenarios.Must(r.node.Put(r.ctx, r.Path(), map[string]any{"ids": 10})) // the queue is drained
+		scenarios.Must(r.node.Put(r.ctx, r.Path().Child("ids"), nil))
+		scenarios.Must(r.queue().Put(r.ctx, "task"))
+		scenarios.Must(r.node.Put(r.ctx, r.Path().Child("queues", "mail"), map[string]any{}))
+		scenarios.Must(r.node.Put(r.ctx, r.Path(), organization{}))
+		scenarios.Must(newBusyRecord(r.t, r.node).Delete(r.ctx))
+	})
+}
+
+func TestTypedPutWorksThroughoutAnUpgrade(t *testing.T) {
+	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
+		v.StartAt(fsm.KnownLevel - 1)
+		for _, id := range []string{"a", "b"} {
+			v.Upgrade(id)
+			r := newBusyRecord(t, v.Nodes[id])
+			scenarios.Must(r.Put(r.ctx, organization{id}))
+			scenarios.Must(0, r.leave(r.PutOps(organization{id})...))
+			item, _ := r.node.Tree().Get(r.Path())
+			if got, want := item.Value().String(), fmt.Sprintf(`{"Name":%q}`, id); got != want {
+				t.Errorf("beside the previous release, the record is %s, want %s", got, want)
+			}
+		}
+		v.Upgrade("c")
+		v.MustBeAt(uint64(fsm.KnownLevel))
+		r := newBusyRecord(t, v.Nodes["c"])
+		scenarios.Must(r.Put(r.ctx, organization{"new"}))
+		r.expect("new Name ids queues")
+	})
+}
