@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"example.com/gstate/cluster/internal/recovery/revert"
@@ -14,14 +16,16 @@ import (
 // is in the history like any other, and may exceed the size limit of a write. Revert returns the
 // tree's revision after it. To revert to a time, call [Node.RevisionAt] first.
 //
-// An item is temporary if it has a lease, is [Ephemeral], or is owned by such an item. If data of that kind
-// has been removed since the earlier revision, Revert fails with [ErrWrongKind]: call [Node.PlanRevert], and then
-// [RevertPlan.SkipTemporary] or [RevertPlan.KeepTemporary]. The entries of recipes, such as locks, and items that ended
-// with their node's session never come back. A revert does not remove a temporary item or
-// replace one: it fails with [ErrWrongKind] if past data, other than null or an empty container, cannot exist
+// An item is temporary if it has a lease, is [Ephemeral], or is owned by such an item. If data of that kind, or data with
+// [KeepWhile] or [OnLeave], has been removed since the earlier revision, Revert fails with [ErrWrongKind], because the history
+// does not have those rules: call [Node.PlanRevert], and then [RevertPlan.SkipTemporary] or [RevertPlan.KeepTemporary].
+// The entries of recipes, such as locks, and items that ended with their node's session never come back.
+// Changes from before feature level 10 show KeepWhile only for an item that went with its owner, and never show OnLeave.
+//
+// A revert does not remove a temporary item or replace one: it fails with [ErrWrongKind] if past data, other than null or an empty container, cannot exist
 // together with it. A temporary item that already existed then gets its past value, unless it is ephemeral or
 // the entry of a recipe. A permanent item that a later write has both changed and made temporary becomes
-// permanent again. Items come back without their owners and on-leave operations, which have no history.
+// permanent again. An item with KeepWhile or OnLeave that is not temporary is removed like any other.
 //
 // An item stays temporary if it was created with its lease, or got the lease without a change of its value. An
 // ephemeral item that a write or a restore has removed counts as data unless it exists again, because the history
@@ -68,11 +72,11 @@ type RevertPlan struct {
 	Revision uint64
 	// Old is the item at that revision, and New has the value that it would get. Either may not exist.
 	Old, New tree.Item
-	// Temporary lists the data that was temporary at the earlier revision and has been removed since. It omits the
-	// entries of recipes and the items that ended with their node's session. If it is not empty, Check and Apply fail
+	// Temporary lists the data that was temporary, or had an owner or on-leave operations, and has been removed since the
+	// earlier revision. It omits the entries of recipes and the items that ended with their node's session. If it is not empty, Check and Apply fail
 	// with [ErrWrongKind] until [RevertPlan.SkipTemporary] or [RevertPlan.KeepTemporary] is called.
 	Temporary []tree.Path
-	// Skipped is the number of temporary items that are not brought back.
+	// Skipped is the number of items with such lifetimes that are not brought back.
 	Skipped int
 	// Persisted is the number of temporary items that become permanent again. Leased is the number of those
 	// that stay temporary although their paths existed at the earlier revision, including ancestors of the item.
@@ -95,7 +99,7 @@ type RevertPlan struct {
 func (p *RevertPlan) SkipTemporary() { p.undecided = nil }
 
 // KeepTemporary replaces the plan with a new one that brings back the items in Temporary. They become permanent,
-// because the history has no TTLs. It blocks and fails as [Node.PlanRevert] does, and resets all fields.
+// and have no owners or on-leave operations. It blocks and fails as [Node.PlanRevert] does, and resets all fields.
 func (p *RevertPlan) KeepTemporary(ctx context.Context) error {
 	kept, err := p.node.planRevert(ctx, p.plan.Path, p.plan.Past, true)
 	if err == nil {
@@ -163,11 +167,10 @@ func (p *RevertPlan) Check(ctx context.Context) error {
 // v0.10.0, Apply can miss a lease that is granted while it runs, until all members have been upgraded.
 //
 // Changes by the recipes that the revert leaves alone do not count, except below an empty array that the plan refills.
-// Among the siblings of such a recipe and of its ancestors, Apply can miss a concurrent write that adds one, or that
-// changes one beyond the first 2,000. It never overwrites that write.
-// On the recipe's own path, Apply can miss a write that creates an item, changes the kind of a container, or replaces or
-// deletes a container that is empty or has only the recipes' own items. If the plan adds or removes children of that
-// container, Apply makes those changes to the new value.
+// Beside such a recipe, Apply detects all data that was written before the call. It can miss a write during the call that adds
+// data within the recipe's own path, removes data beyond the first 2,000 siblings, or only creates, deletes or changes the kind
+// of a container on the way to the recipe. Below feature level 10, or if a queue has dead letters elsewhere below the path, it can
+// miss any new sibling too. Data that such a write has stored stays, and Apply makes the planned changes around it.
 //
 // A large write is uploaded in parts, and fails with [ErrConflict] if a [Node.Restore] or another such write
 // supersedes it.
@@ -176,8 +179,12 @@ func (p *RevertPlan) Apply(ctx context.Context, conditions ...Condition) (uint64
 		return 0, p.undecided
 	}
 	plan := p.edited()
+	planned, err := plan.Guards(ctx)
+	if err != nil {
+		return 0, &Error{Operation: "revert", Path: plan.Path, Err: cmp.Or(errors.Unwrap(err), err)}
+	}
 	var guards []Condition
-	for _, guard := range plan.Guards() {
+	for _, guard := range planned {
 		guards = append(guards, Condition{condition: guard})
 	}
 	command, err := Transaction{If: append(guards, conditions...)}.command()

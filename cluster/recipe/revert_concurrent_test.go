@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A lock creates and deletes the objects on its path, so the conditions of a revert do not cover those.
+// A lock creates and deletes the objects on its path, so only a write that leaves no data there can pass without a conflict.
 func TestRevertBesideAConcurrentWriteOnThePathOfALock(t *testing.T) {
 	document := tree.Path{"document"}
 	put := func(text string) cluster.Op { return cluster.Put(document, must(tree.ParseJSON([]byte(text)))(t)) }
@@ -21,16 +21,16 @@ func TestRevertBesideAConcurrentWriteOnThePathOfALock(t *testing.T) {
 		wantErr                   error
 		want                      string
 	}{
-		"a new leaf":                   {remove, remove, put(`5`), nil, `5`},
-		"an object becomes an array":   {put(`{}`), put(`{}`), put(`[1]`), nil, `[1]`},
-		"an array becomes an object":   {put(`[]`), put(`[]`), put(`{"a":1}`), nil, `{"a":1}`},
-		"an array keeps its elements":  {put(`[7]`), put(`[7]`), put(`{"0":7}`), nil, `{"0":7}`},
+		"a new leaf":                   {remove, remove, put(`5`), cluster.ErrExists, `5`},
+		"an object becomes an array":   {put(`{}`), put(`{}`), put(`[1]`), cluster.ErrConflict, `[1]`},
+		"an array becomes an object":   {put(`[]`), put(`[]`), put(`{"a":1}`), cluster.ErrConflict, `{"a":1}`},
+		"an array keeps its elements":  {put(`[7]`), put(`[7]`), put(`{"0":7}`), cluster.ErrConflict, `{"0":7}`},
 		"an array would be refilled":   {put(`[7]`), put(`[]`), put(`{}`), cluster.ErrConflict, `{}`},
 		"an empty object is deleted":   {put(`{"a":1,"lock":{}}`), put(`{"a":2,"lock":{}}`), cluster.Delete(document.Child("lock")), nil, `{"a":1}`},
-		"an object is refilled":        {put(`{"a":1}`), put(`{}`), put(`{"b":2}`), nil, `{"a":1,"b":2}`},
+		"an object is refilled":        {put(`{"a":1}`), put(`{}`), put(`{"b":2}`), cluster.ErrConflict, `{"b":2}`},
 		"a deleted object is refilled": {put(`{"a":1}`), put(`{}`), remove, nil, `{"a":1}`},
 		"a leaf changes":               {put(`4`), put(`4`), put(`5`), cluster.ErrConflict, `5`},
-		"a leaf is in the way":         {put(`{"a":1}`), put(`{}`), put(`5`), cluster.ErrWrongKind, `5`},
+		"a leaf is in the way":         {put(`{"a":1}`), put(`{}`), put(`5`), cluster.ErrConflict, `5`},
 		"both create the item":         {put(`{"a":1}`), remove, put(`5`), cluster.ErrExists, `5`},
 		"the revert would delete it":   {remove, put(`{}`), put(`5`), cluster.ErrConflict, `5`},
 	} {

@@ -77,7 +77,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		api.IdentityHeader: {stringSchema, "The identity under which the revision to resume after was seen. If it has changed, the watch starts over with a reset."},
 		api.TimeHeader:     {stringSchema, "Adds the field time to each server-sent event. Send that of the last event, or 0. If the history was rolled back since, the watch starts over with a reset."},
 		"Last-Event-ID":    {stringSchema, "Resume after this revision or event id. It takes precedence over since."},
-		api.ImportHeader:   {stringSchema, "Record the write in the audit trail as an import from this source, which is percent-encoded."},
+		api.ImportHeader:   {stringSchema, "Record the write in the audit trail as an import from this source, which is percent-encoded. A put or replace of an import may delete queues and ID generators."},
 	},
 	"query": {
 		"timeout":             {durationSchema, "How long to wait for the cluster. The default is 10s and the maximum 1m."},
@@ -85,7 +85,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"revision":            {integerSchema, "Wait until the node has reached at least this revision."},
 		"rev":                 {integerSchema, "Read the tree as it was at exactly this revision. That needs the permission history. A revision that is no longer retained is the error compacted. Cannot be combined with revision."},
 		"at":                  {stringSchema, "Like rev, for the revision of a time in RFC 3339, or of a duration ago, such as 10m."},
-		"temporary":           {&schema{Type: "string", Enum: []string{"skip", "keep"}}, "Leave out removed data that had a TTL, or bring it back as permanent. Without it, a revert that meets such data fails with status 409."},
+		"temporary":           {&schema{Type: "string", Enum: []string{"skip", "keep"}}, "Leave out removed data that had a TTL, an owner or on-leave operations, or bring it back as permanent. Without it, a revert that meets such data fails with status 409."},
 		"if-unmodified":       {integerSchema, "Revert only if the item has not changed after this revision, or does not exist. To apply exactly what a dry run showed, pass its revision."},
 		"before":              {integerSchema, "List only changes before this revision, or audit records before this sequence number. Pass the previous page's next."},
 		"children":            {booleanSchema, "Also return the metadata of each child."},

@@ -80,7 +80,7 @@ type options struct {
 	empty bool
 	// dryRun makes a restore only read and check the backup, and a revert only list the differences.
 	dryRun bool
-	// temporary is what a revert does with removed data that had a TTL, or empty.
+	// temporary is what a revert does with removed data that had a TTL, an owner or on-leave operations, or empty.
 	temporary api.TemporaryChoice
 	// retrySince is a revision from before the first attempt of a write, or nil.
 	retrySince *uint64

@@ -166,8 +166,8 @@ func DryRun() Option {
 	}, "Restore", "Revert")
 }
 
-// WithTemporary tells [Client.Revert] what to do with removed data that had a TTL. Without it, a revert
-// that meets such data fails with [ErrWrongKind]. Nodes of v0.10.0 or earlier reject it with [ErrInvalid].
+// WithTemporary tells [Client.Revert] what to do with removed data that had a TTL, an owner or on-leave operations.
+// Without it, a revert that meets such data fails with [ErrWrongKind]. Nodes of v0.10.0 or earlier reject it with [ErrInvalid].
 func WithTemporary(choice api.TemporaryChoice) Option {
 	return only("WithTemporary", Param("temporary", string(choice)), "Revert")
 }

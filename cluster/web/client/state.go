@@ -115,8 +115,8 @@ func (c *Client) History(ctx context.Context, path tree.Path, before uint64, lim
 }
 
 // Revert makes the item at path what it was at the revision of [ExactRevision] or [AtTime], in one
-// write of any size. It removes no leased or ephemeral item, and brings one back only [WithTemporary]. With [DryRun] it only
-// lists the differences. With [IfUnmodified] and the revision of that dry run, it fails with
+// write of any size. It removes no leased or ephemeral item, and brings back such an item, or one that had an owner or
+// on-leave operations, only [WithTemporary]. With [DryRun] it only lists the differences. With [IfUnmodified] and the revision of that dry run, it fails with
 // [ErrConflict] if the item exists and has changed since.
 func (c *Client) Revert(ctx context.Context, path tree.Path, options ...Option) (api.Revert, error) {
 	r := request{caller: "Revert", method: http.MethodPost, path: "/v1/history/revert", write: true}.with(options).at(path)

@@ -1,6 +1,7 @@
 package revert
 
 import (
+	"context"
 	"slices"
 
 	"example.com/gstate/fsm"
@@ -9,17 +10,23 @@ import (
 )
 
 // A revert fails if its item has changed since it was planned. The recipes that it leaves alone must not count, or
-// the parent of a busy queue could never be reverted. The node then checks that only recipes have changed so far, and
-// the write has conditions on the subtrees that it changes, and on as many other subtrees with data as fit. No condition
-// can cover a new sibling of a recipe or of its ancestors. Such an item stays, as if its write had followed the revert.
-// Nor can a condition cover an ancestor that is an object without data, because the recipe may delete it at any time.
+// the parent of a busy queue could never be reverted. The node then checks, after a linearizable read, that only recipes have
+// changed so far. The write has conditions on the subtrees that it changes, on as many other subtrees with data as fit, and
+// on the absence of new data. DESIGN.md lists what those conditions cannot detect.
 
 // maxGuards and maxGuardBytes bound those conditions, which must fit in one command.
 const maxGuards, maxGuardBytes = fsm.MaxOperations / 2, 256 << 10
 
-// Guards returns the conditions under which the plan may be applied.
-func (p *Plan) Guards() []fsm.Condition {
-	state := p.reverter.Applied.State()
+// Guards returns the conditions under which the plan may be applied. It blocks for a linearizable read.
+func (p *Plan) Guards(ctx context.Context) ([]fsm.Condition, error) {
+	_, err := p.reverter.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return p.guardsIn(p.reverter.Applied.State()), nil
+}
+
+func (p *Plan) guardsIn(state fsm.State) []fsm.Condition {
 	active := p.activeRecipes(&state)
 	whole := []fsm.Condition{p.unchanged(p.Path)}
 	if len(active.byPath) == 0 {
@@ -32,6 +39,9 @@ func (p *Plan) Guards() []fsm.Condition {
 		}
 	}
 	guards, guarded, bytes := []fsm.Condition{{Kind: fsm.CondExists}}, pathSet{}, 0 // a command must not be empty
+	if state.Level >= fsm.NoNewDataLevel && !active.hasLetters {
+		guards[0] = fsm.Condition{Kind: fsm.CondNoNewData, Path: p.Path, Revision: state.Tree.Revision()}
+	}
 	guard := func(at tree.Path) bool {
 		n, item := len(p.Path), p.Old
 		// An empty array that the plan refills has no elements whose conditions would detect its replacement.
@@ -94,6 +104,9 @@ type activeRecipes struct {
 	above pathSet
 	// temporary has the temporary items of the plan and of the present.
 	temporary pathSet
+	// hasLetters reports that a queue stores dead letters at another path below that of the revert. The state machine
+	// takes those for data.
+	hasLetters bool
 }
 
 func (p *Plan) activeRecipes(state *fsm.State) activeRecipes {
@@ -107,6 +120,7 @@ func (p *Plan) activeRecipes(state *fsm.State) activeRecipes {
 			a.above.add(d.Path[:n])
 		}
 		item, _ := state.Tree.Get(d.Path)
+		a.hasLetters = a.hasLetters || slices.ContainsFunc(owned.Stores(item), func(store tree.Path) bool { return store.HasPrefix(p.Path) })
 		for _, part := range partsOf(d, item) {
 			a.above.add(part)
 		}

@@ -5,17 +5,11 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster/internal/reads/history"
-	"example.com/gstate/fsm"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
 func isPointer(path tree.Path) bool { return strings.HasPrefix(path[len(path)-1], owned.PointerPrefix) }
-
-// losesPointer reports whether a change has removed a path with dead letters, and so a queue's pointer to it.
-func losesPointer(c fsm.Change) bool {
-	return slices.ContainsFunc(c.Expelled, func(e fsm.Expelled) bool { return isPointer(e.Path) })
-}
 
 // noteLetters records the dead letters that a change has removed, unless a later change has decided their fate.
 // A queue removes its letters one by one, so any other removal has destroyed them.

@@ -1,5 +1,5 @@
 // Package revert takes a subtree back to an earlier revision. [Reverter.Plan] computes the target from the history,
-// without undoing the work of recipes or bringing back temporary items. [Plan.Submit] writes it as one command, in
+// without undoing the work of recipes or bringing back temporary or bound items unasked. [Plan.Submit] writes it as one command, in
 // staged parts, or with a preparation in the background, depending on its size.
 package revert
 
@@ -70,7 +70,7 @@ func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64, ke
 		state: &state, path: path, revision: revision, destroyed: map[string]destroyedUnit{}, lostPointer: pathSet{}, restored: map[unitID]restoredUnit{},
 		seen: map[string]fsm.Declaration{}, byPath: map[string]lostRecipe{},
 	}
-	temporary, permanent, err := pastLifetimes(ctx, session, recipes.note, path, revision, plan.Revision)
+	lifetimes, err := readLifetimes(ctx, session, recipes.note, path, revision, plan.Revision)
 	if err != nil {
 		return nil, err
 	}
@@ -82,16 +82,20 @@ func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64, ke
 	if err := recipes.trace(ctx, session, original); err != nil {
 		return nil, err
 	}
-	past, skipped, data := recipes.withoutTemporary(original, temporary, keep)
-	plan.Temporary = data
+	past, skipped, data := recipes.withoutTemporary(original, lifetimes.temporary, keep)
 	for _, d := range recipes.replacePast(past) {
 		recipes.byPath[d.Path.String()] = lostRecipe{Declaration: d, inPast: true}
 	}
+	bound := recipes.withoutBound(past, lifetimes.bound, keep)
+	if !keep {
+		skipped += len(bound)
+	}
+	plan.Temporary = outermost(append(data, bound...))
 	plan.recipes = slices.AppendSeq(slices.Collect(maps.Values(recipes.seen)), state.Declarations(fsm.DeclarationFilter{Prefix: path}))
 	plan.Old, _ = state.Tree.Get(path)
 	persists := func(at tree.Path) bool {
 		item, _ := state.Tree.Get(at)
-		return permanent[at.String()] && item.Created() <= revision && at.HasPrefix(path)
+		return lifetimes.permanent[at.String()] && item.Created() <= revision && at.HasPrefix(path)
 	}
 	target := state.RevertTarget(past.Tree(), path, persists)
 	recipes.keepCurrent(&target, original)
@@ -111,29 +115,50 @@ func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64, ke
 	return plan, nil
 }
 
-// pastLifetimes returns what the changes up to last tell about the items at or below path at the revision after:
-// which temporary ones they have removed, and which permanent ones they have made temporary. Both maps have
-// the text of a path as their key. The earliest change decides. It passes the changes that list recipes to note, newest first.
-func pastLifetimes(ctx context.Context, session *history.Session, note func(history.Step), path tree.Path, after, last uint64) (removed map[string]removedItem, permanent map[string]bool, err error) {
-	if err := session.CheckFloor(after); err != nil {
-		return nil, nil, err
+// pastLifetimes is what later changes tell about the items of one revision. The maps have the text of a path as their
+// key. The earliest change decides.
+type pastLifetimes struct {
+	// temporary and bound have the items of those kinds that the changes have removed.
+	temporary map[string]removedItem
+	bound     map[string]tree.Path
+	// permanent has the permanent items that the changes have made temporary.
+	permanent map[string]bool
+}
+
+// readLifetimes returns what the changes up to last tell about the items at or below path at the revision after.
+// It passes the changes that list recipes to note, newest first.
+func readLifetimes(ctx context.Context, session *history.Session, note func(history.Step), path tree.Path, after, last uint64) (pastLifetimes, error) {
+	err := session.CheckFloor(after)
+	if err != nil {
+		return pastLifetimes{}, err
 	}
-	removed, permanent = make(map[string]removedItem), make(map[string]bool)
+	lifetimes := pastLifetimes{map[string]removedItem{}, map[string]tree.Path{}, map[string]bool{}}
 	// Rebuilding the tree of each change takes seconds after a large mistake, and most changes have nothing to
 	// report. If the search fails, the walk below finds the same error and names the right revision.
 	reports := func(c fsm.Change) bool {
-		return len(c.Leased)+len(c.AllTemporary())+len(c.Recipes) > 0 || c.Time == 0 || losesPointer(c) || c.Reasons.Has(fsm.ReasonRestore)
+		return len(c.Leased)+len(c.AllTemporary())+len(c.AllBound())+len(c.Expelled)+len(c.Recipes) > 0 || c.Time == 0 || c.Reasons.Has(fsm.ReasonRestore)
 	}
 	if found, err := session.Any(ctx, after, last, history.Scope{path}, reports); !found && err == nil {
-		return removed, permanent, nil
+		return lifetimes, nil
 	}
 	existed := func(item tree.Item) bool { return item.Exists() && item.Created() <= after }
 	var unknown error
 	err = session.Backward(ctx, after, last, history.Scope{path}, func(step history.Step) bool {
 		note(step)
 		for _, at := range step.Leased {
-			permanent[at.String()] = true
-			delete(removed, at.String())
+			lifetimes.permanent[at.String()] = true
+			delete(lifetimes.temporary, at.String())
+			delete(lifetimes.bound, at.String())
+		}
+		for _, at := range boundRemovedBy(step) {
+			inner := at
+			if path.HasPrefix(at) {
+				inner = path
+			}
+			item, _ := step.Before.Get(inner)
+			if existed(item) && inner.HasPrefix(path) {
+				lifetimes.bound[at.String()] = at
+			}
 		}
 		removals := removalsOf(step)
 		for _, at := range step.AllTemporary() {
@@ -145,7 +170,7 @@ func pastLifetimes(ctx context.Context, session *history.Session, note func(hist
 				at = path
 			}
 			if item, _ := step.Before.Get(at); existed(item) && at.HasPrefix(path) {
-				removed[key], permanent[key] = removals.describe(step, key, at), false
+				lifetimes.temporary[key], lifetimes.permanent[key] = removals.describe(step, key, at), false
 			}
 		}
 		if step.Time != 0 {
@@ -161,5 +186,5 @@ func pastLifetimes(ctx context.Context, session *history.Session, note func(hist
 		}
 		return unknown == nil
 	})
-	return removed, permanent, cmp.Or(err, unknown)
+	return lifetimes, cmp.Or(err, unknown)
 }

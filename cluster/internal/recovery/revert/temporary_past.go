@@ -107,9 +107,9 @@ func (l *lostRecipes) isExempt(item removedItem) bool {
 // Undecided returns the error of a revert whose caller has not said what happens to the items in
 // Plan.Temporary, which must not be empty. advice says how to do that.
 func Undecided(temporary []tree.Path, advice string) error {
-	items := temporary[0].String() + " was temporary and has"
+	items := temporary[0].String() + " had a TTL, an owner or on-leave operations, and has"
 	if len(temporary) > 1 {
-		items = fmt.Sprintf("%d items, such as %v, were temporary and have", len(temporary), temporary[0])
+		items = fmt.Sprintf("%d items, such as %v, had a TTL, an owner or on-leave operations, and have", len(temporary), temporary[0])
 	}
 	return fmt.Errorf("%w: %s been removed since: %s", fsm.ErrWrongKind, items, advice)
 }

@@ -133,8 +133,9 @@ to N-1. Leased and ephemeral items are not removed, and locks never come back.
 If one later write both changed an item and gave it a TTL, the item becomes
 permanent again.
 
-If data that had a TTL has been removed since, revert exits with status 8 until
---temporary says to skip such items, or to keep them as permanent ones.
+If data that had a TTL, an owner or on-leave operations has been removed since,
+revert exits with status 8 until --temporary says to skip such items, or to
+keep them as permanent ones without those rules.
 
 Recipes below PATH, such as queues and schedules, are left alone and listed.
 Revert a recipe's own path to take it back. IDs never go backwards.
@@ -153,7 +154,7 @@ the history, or precedes the recovery or restore that began this cluster.`,
 	dry := cmd.Flags().Bool("dry-run", false, "show the differences and change nothing")
 	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation on a terminal")
 	var temporary api.TemporaryChoice
-	registerTemporary(cmd, &temporary, "removed items that had a TTL")
+	registerTemporary(cmd, &temporary, "removed items that had a TTL, an owner or on-leave operations")
 	flags.Command(cmd, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
 		options := revOption(cmd)
 		if len(options) == 0 {
@@ -209,7 +210,7 @@ func exceptionsText(r api.Revert) (text string) {
 	labels := []string{"not brought back", "permanent again", "still temporary"}
 	for i, items := range []int{r.Skipped, r.Persisted, r.Leased} {
 		if items > 0 {
-			text += labels[i] + ": " + term.Count(items, "leased or ephemeral item") + "\n"
+			text += labels[i] + ": " + term.Count(items, "item") + "\n"
 		}
 	}
 	for _, kept := range r.Kept {

@@ -125,10 +125,10 @@ func TestRevertUndoesARemovalAndAnImport(t *testing.T) {
 		{"revert usres --rev 1", cli.ExitNotFound, "", "usres exists neither now nor at revision 1"},
 		{"revert users --at 24h", cli.ExitUsage, "", "before the first write"},
 		{"put users 1 --ttl 1h", cli.ExitOK, "revision 4\n", ""},
-		{"revert users --rev 4", cli.ExitOK, "still temporary: 1 leased or ephemeral item\nrevision 4, 0 differences\n", ""},
+		{"revert users --rev 4", cli.ExitOK, "still temporary: 1 item\nrevision 4, 0 differences\n", ""},
 		{"revert users.anna --rev 3 --dry-run", cli.ExitWrongKind, "", "revert users instead"},
 		{"revert users.anna --rev 3", cli.ExitWrongKind, "", "revert users instead"},
-		{"revert users --rev 3", cli.ExitOK, "permanent again: 1 leased or ephemeral item\nrevision 5, 1 difference\n", ""},
+		{"revert users --rev 3", cli.ExitOK, "permanent again: 1 item\nrevision 5, 1 difference\n", ""},
 	} {
 		t.Run(test.line, func(t *testing.T) { run(test.line).Check(t, test.code, test.stdout, test.stderr) })
 	}
