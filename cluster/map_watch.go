@@ -64,9 +64,11 @@ func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Map
 // enters the filter is reported as added, and one that leaves it as deleted. Changes of other entries cause no event.
 // To continue from a list, pass [Since] with [Page.Revision].
 //
-// The filter follows no links. Read [MapEvent.Changes]: the embedded [Event] describes the whole map, so its Children
-// ignore the filter. It has no Value, as with [OnlyChanges], and omits the changes that caused no event.
-// Those changes can delay a [Progress] event by up to one more interval. Expelled may omit the entries that the filter rejects.
+// No part of an event shows another entry: the embedded [Event] describes a map that has only the selected entries.
+// It has no Value, as with [OnlyChanges], and its Results may visit every entry. Its Expelled lists only deletions
+// that concern a changed entry, and its Reasons can include those of changes to other entries.
+//
+// The filter follows no links. Changes of other entries can delay a [Progress] event by up to one more interval.
 // If Find would reject the condition, the watch ends with that error.
 //
 // Many watches with [tree.Operand.Equals] or [tree.Operand.In] on the same fields cost only the changes of their own entries, as in
@@ -153,10 +155,10 @@ type entryWatch struct {
 // entryIteration is the state of one iteration over an entryWatch.
 type entryIteration struct {
 	entryWatch
-	// selects is the compiled form of where, from the first event on.
-	selects func(tree.Item) (bool, error)
-	quiet   quietEvents
-	undone  undoDetector
+	// filter is the compiled form of where, from the first event on.
+	filter *entryFilter
+	quiet  quietEvents
+	undone undoDetector
 }
 
 // partial reports whether the subtree can have more than the watched entries.
@@ -195,6 +197,9 @@ func (w *entryIteration) run(ctx context.Context, options []WatchOption, events 
 		if err != nil {
 			events.send(Event{}, false, err)
 			return
+		}
+		if w.filter != nil {
+			w.filter.restrict(&event)
 		}
 		if w.partial() && !w.quiet.admit(&event, listed || len(failures) > 0) {
 			continue
@@ -244,9 +249,7 @@ func (w *entryIteration) addChanges(events entryEvents, e Event, whole bool) (li
 		}
 		old, now, all = objectOnly(old), objectOnly(now), objectOnly(all)
 	}
-	if w.where != nil && w.selects == nil {
-		w.selects, err = events.filter(w.entries, *w.where, all)
-	}
+	err = w.compile(events, all)
 	for child := range w.entries.Diff(old, now) {
 		var was, is tree.Item
 		if err == nil {
@@ -268,14 +271,26 @@ func (w *entryIteration) addChanges(events entryEvents, e Event, whole bool) (li
 	return listed, failures, err
 }
 
+// compile sets w.filter, unless the watch has no condition or has done so before. all is the item at the root of the entries.
+func (w *entryIteration) compile(events entryEvents, all tree.Item) error {
+	if w.where == nil || w.filter != nil {
+		return nil
+	}
+	passes, err := events.filter(w.entries, *w.where, all)
+	if err == nil {
+		w.filter = &entryFilter{entries: w.entries, passes: passes}
+	}
+	return err
+}
+
 // selected returns the old and the new item of an entry, or the zero Item for one that the filter rejects.
 func (w *entryIteration) selected(child tree.ChildChange) (old, now tree.Item, err error) {
 	old, now = child.Items()
 	for _, item := range [...]*tree.Item{&old, &now} {
-		if w.selects == nil || !item.Exists() {
+		if w.filter == nil || !item.Exists() {
 			continue
 		}
-		passes, err := w.selects(*item)
+		passes, err := w.filter.selects(*item)
 		if err != nil {
 			return old, now, err
 		}

@@ -53,6 +53,8 @@ type Event struct {
 	// narrowed and narrowedBefore are result and before without some entries that the filter of a typed watch
 	// rejects. narrowed is nil if the watch has no such results.
 	narrowed, narrowedBefore *tree.Result
+	// filter hides the other entries of result and before in an event of WatchWhere, and is nil in any other.
+	filter *entryFilter
 	// ofView marks an event for the reducer of a View, whose Changes are always child by child.
 	ofView bool
 	// time is Position.Time.
@@ -74,7 +76,8 @@ func (e Event) Changes() []tree.Delta {
 	case e.before == nil:
 		return nil
 	}
-	return e.result.Deltas(e.before)
+	current, previous := e.differing()
+	return current.Deltas(previous)
 }
 
 // Children yields the key and the whole old and new value of each child of the query's
@@ -94,7 +97,8 @@ func (e Event) Changes() []tree.Delta {
 // query is not incremental; see [tree.Result].
 func (e Event) Children() iter.Seq2[string, tree.Delta] {
 	return func(yield func(string, tree.Delta) bool) {
-		for child := range tree.DiffChildren(e.before, e.result) {
+		current, previous := e.differing()
+		for child := range tree.DiffChildren(previous, current) {
 			if !yield(child.Key, child.Delta()) {
 				return
 			}
@@ -122,11 +126,13 @@ func (e Event) Reads() []tree.Path {
 //
 // Only the content of a result is guaranteed. The revisions of its items may be those
 // of another tree with an equal result, even a later one. Use Event.Revision instead.
-func (e Event) Results() (current, previous *tree.Result) { return e.result, e.before }
+func (e Event) Results() (current, previous *tree.Result) {
+	return e.filter.only(e.result, nil), e.filter.only(e.before, nil)
+}
 
 // value returns the whole result, even with OnlyChanges.
 func (e Event) value() tree.Value {
-	value, _ := e.result.Value()
+	value, _ := e.filter.only(e.result, nil).Value()
 	return value
 }
 

@@ -1,0 +1,120 @@
+package typed
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/tree"
+)
+
+// describeEvent returns everything that the consumer of e can read about the entries.
+func describeEvent(e cluster.MapEvent[groupApp]) (text string) {
+	for key, delta := range e.Children() {
+		text += fmt.Sprintf("child %s: %v to %v\n", key, delta.Old, delta.New)
+	}
+	for _, delta := range e.Event.Changes() {
+		text += fmt.Sprintf("change %v: %v to %v\n", delta.Path, delta.Old, delta.New)
+	}
+	for _, gone := range e.Expelled {
+		text += fmt.Sprintf("expelled %v\n", gone.Path)
+	}
+	current, previous := e.Results()
+	for name, result := range map[string]*tree.Result{"current": current, "previous": previous} {
+		if result != nil {
+			value, _ := result.Value()
+			text += fmt.Sprintf("%s %v\n", name, value)
+		}
+	}
+	return text + fmt.Sprintln(e.Changes, e.Value, e.Reads())
+}
+
+func TestAFilteredEventShowsNoOtherEntry(t *testing.T) {
+	type events = iter.Seq2[cluster.MapEvent[groupApp], error]
+	mine, parent := tree.Field("image").Equals("mine"), tree.Path{"tenants", "a", "apps"}
+	for _, crowd := range []int{0, 20} { // a crowd makes the node route the changes
+		testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+			node := v.Node(v.Leader())
+			flat, group := cluster.NewMap[groupApp](node, parent), newApps(t, node)
+			put := func(key, image string, ttl time.Duration) []cluster.Op {
+				ref := flat.Ref(key)
+				if ttl > 0 {
+					ref = ref.WithTTL(ttl)
+				}
+				return ref.PutOps(groupApp{Image: image})
+			}
+			scenarios.MustApply(t, node, slices.Concat(put("kept", "mine", 0), put("foreign1", "foreign", 0),
+				group.Ref("tenants.foreign.apps.x").PutOps(groupApp{Image: "foreign"}), []cluster.Op{cluster.Put(tree.Path{"tenants", "a", "owner"}, "foreign")})...)
+			for i := range crowd {
+				for _, idle := range []events{flat.WatchWhere(t.Context(), tree.Field("image").Equals(fmt.Sprint(i))), group.WatchWhere(t.Context(), tree.Field("image").Equals(fmt.Sprint(i)))} {
+					next, stop := iter.Pull2(idle)
+					defer stop()
+					next()
+				}
+			}
+			start := node.Tree().Revision()
+			watches := map[string]func() (cluster.MapEvent[groupApp], error, bool){}
+			follow := func(mode string, options ...cluster.WatchOption) {
+				for handle, watch := range map[string]events{"Map": flat.WatchWhere(t.Context(), mine, options...), "Group": group.WatchWhere(t.Context(), mine, options...)} {
+					next, stop := iter.Pull2(watch)
+					t.Cleanup(stop)
+					watches[handle+", "+mode] = next
+				}
+			}
+			// expect reads each watch up to the present, and checks that its events have the wanted lines, and nothing foreign.
+			expect := func(want map[string][]string) {
+				t.Helper()
+				for name, next := range watches {
+					var text string
+					for revision := uint64(0); revision < node.Tree().Revision(); {
+						event, err, _ := next()
+						if err != nil {
+							t.Fatal(name, err)
+						}
+						text, revision = text+describeEvent(event), event.Revision
+					}
+					handle, _, _ := strings.Cut(name, ",")
+					lacks := func(line string) bool { return !strings.Contains(text, line+"\n") }
+					if strings.Contains(text, "foreign") || slices.ContainsFunc(want[handle], lacks) || slices.ContainsFunc(want[name], lacks) {
+						t.Errorf("%s, beside %d others, has the events\n%swant %q", name, crowd, text, want)
+					}
+				}
+			}
+			follow("latest", cluster.Progress(time.Second))
+			follow("every", cluster.Progress(time.Second), cluster.EveryChange())
+			const kept, both = `{"kept":{"image":"mine"}}`, `{"brief":{"image":"mine"},"kept":{"image":"mine"}}`
+			expect(map[string][]string{
+				"Map":   {`child kept: null to {"image":"mine"}`, "current " + kept},
+				"Group": {`child a: null to {"apps":` + kept + `}`, `current {"a":{"apps":` + kept + `}}`},
+			})
+
+			scenarios.MustApply(t, node, slices.Concat(put("brief", "mine", time.Minute), put("foreign2", "foreign", time.Minute), put("foreign3", "foreign", time.Second))...)
+			added := `change tenants.a.apps.brief: null to {"image":"mine"}`
+			afterPut := map[string][]string{
+				"Map":   {added, `child brief: null to {"image":"mine"}`, "previous " + kept, "current " + both},
+				"Group": {added, `child a: {"apps":` + kept + `} to {"apps":` + both + `}`},
+			}
+			expect(afterPut)
+			live := watches
+			watches = map[string]func() (cluster.MapEvent[groupApp], error, bool){}
+			follow("resumed", cluster.Since(start))
+			follow("replayed", cluster.Since(start), cluster.EveryChange())
+			expect(afterPut)
+
+			watches = live
+			time.Sleep(2 * time.Minute)
+			expired := []string{"expelled tenants.a.apps.brief", `change tenants.a.apps.brief: {"image":"mine"} to null`}
+			expect(map[string][]string{"Map": expired, "Group": expired})
+
+			scenarios.MustApply(t, node, put("kept", "foreign", 0)...) // the entry moves to another tenant
+			moved := []string{`change tenants.a.apps.kept: {"image":"mine"} to null`}
+			expect(map[string][]string{"Map": append(moved, "current {}"), "Group": {`child a: {"apps":` + kept + `} to null`, "current {}"}})
+		})
+	}
+}

@@ -1,0 +1,83 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"example.com/gstate/tree"
+)
+
+// entryFilter is the compiled condition of a WatchWhere. The results of its events have other entries too, which their
+// methods must hide. They do so when they are called, because a result of its own would cost each watch memory for each entry.
+type entryFilter struct {
+	entries tree.Group
+	// mu guards the calls of passes, because the consumer may hand an event to another goroutine.
+	mu     sync.Mutex
+	passes func(tree.Item) (bool, error)
+}
+
+// selects reports whether an entry satisfies the condition.
+func (f *entryFilter) selects(entry tree.Item) (bool, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.passes(entry)
+}
+
+// only returns r without the entries that f rejects, and without the children that r shares with other, unless that is nil.
+// A nil filter returns r itself.
+func (f *entryFilter) only(r, other *tree.Result) *tree.Result {
+	if f == nil {
+		return r
+	}
+	return f.entries.Only(r, other, f.shows)
+}
+
+// differing returns two results that differ as the event's do in the eyes of its consumer.
+func (e Event) differing() (current, previous *tree.Result) {
+	return e.filter.only(e.result, e.before), e.filter.only(e.before, e.result)
+}
+
+// restrict hides the entries in e that f rejects.
+func (f *entryFilter) restrict(e *Event) {
+	e.filter, e.result, e.before = f, cmp.Or(e.narrowed, e.result), cmp.Or(e.narrowedBefore, e.before)
+	if e.before == nil || len(e.Expelled) == 0 {
+		e.Expelled = nil
+		return
+	}
+	e.Expelled = f.ownExpelled(e.Expelled, e.before.Item(), e.result.Item())
+}
+
+// ownExpelled returns the deletions that concern the entries that have changed from old to now, and that f selects.
+// old and now are the items at the root of the entries. It does not modify expelled.
+func (f *entryFilter) ownExpelled(expelled []Expelled, old, now tree.Item) []Expelled {
+	// left has the entries that were selected, and their ancestors. The key of one that has only entered
+	// the filter may have belonged to another entry, so there only a deletion inside an entry that has survived counts.
+	left, entered, depth := map[string]bool{}, map[string]bool{}, 0
+	for child := range f.entries.Diff(old, now) {
+		was, is := child.Items()
+		path, _ := f.entries.Path(child.Key)
+		depth = len(path)
+		switch {
+		case f.shows(was):
+			for n := range path {
+				left[path[:n+1].String()] = true
+			}
+		case was.Exists() && f.shows(is):
+			entered[path.String()] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(expelled), func(gone Expelled) bool {
+		entry := gone.Path[:min(len(gone.Path), depth)].String()
+		return !left[entry] && !(entered[entry] && len(gone.Path) > depth)
+	})
+}
+
+// shows reports whether entry exists and satisfies the condition. An error of the condition ends the watch elsewhere.
+func (f *entryFilter) shows(entry tree.Item) bool {
+	if !entry.Exists() {
+		return false
+	}
+	selected, err := f.selects(entry)
+	return selected && err == nil
+}
