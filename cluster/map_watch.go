@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -66,15 +65,14 @@ func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Map
 //
 // No part of an event shows another entry: the embedded [Event] describes a map that has only the selected entries.
 // It has no Value, as with [OnlyChanges], and its Results may visit every entry. Its Expelled lists only deletions
-// that concern a changed entry, and its Reasons can include those of changes to other entries.
+// that have changed an entry of the previous event, and its Reasons can include those of changes to other entries.
 //
 // The filter follows no links. Changes of other entries can delay a [Progress] event by up to one more interval.
 // If Find would reject the condition, the watch ends with that error.
 //
 // Many watches with [tree.Operand.Equals] or [tree.Operand.In] on the same fields cost only the changes of their own entries, as in
 // [Node.Watch]. That includes a [tree.Or] of such conditions, and the tests for different members of a map of booleans.
-// It excludes durations, decimal types and the "$key" of a [Group]. With [EveryChange], a watch that resumes or lags
-// behind changes of its entries reads all changes of the map meanwhile.
+// It excludes durations, decimal types and the "$key" of a [Group].
 func (m Map[T]) WatchWhere(ctx context.Context, where tree.Condition, options ...WatchOption) iter.Seq2[MapEvent[T], error] {
 	return watchEntries[T](ctx, m.entries.watch(&where), options)
 }
@@ -240,16 +238,16 @@ func (q *quietEvents) admit(e *Event, changesEntries bool) bool {
 func (w *entryIteration) addChanges(events entryEvents, e Event, whole bool) (listed bool, failures []error, err error) {
 	var old tree.Item
 	if !whole {
-		old = cmp.Or(e.narrowedBefore, e.before).Item()
+		old = e.before.Item()
 	}
-	now, all := cmp.Or(e.narrowed, e.result).Item(), e.result.Item()
+	now := e.result.Item()
 	if w.isMap {
 		if kind := now.Kind(); kind != tree.Object && kind != tree.Null && replaced(old, now) {
 			failures = append(failures, mapHandle{path: w.entries.Root()}.wrongKind("watch", e.Revision, kind))
 		}
-		old, now, all = objectOnly(old), objectOnly(now), objectOnly(all)
+		old, now = objectOnly(old), objectOnly(now)
 	}
-	err = w.compile(events, all)
+	err = w.compile(events)
 	for child := range w.entries.Diff(old, now) {
 		var was, is tree.Item
 		if err == nil {
@@ -271,10 +269,14 @@ func (w *entryIteration) addChanges(events entryEvents, e Event, whole bool) (li
 	return listed, failures, err
 }
 
-// compile sets w.filter, unless the watch has no condition or has done so before. all is the item at the root of the entries.
-func (w *entryIteration) compile(events entryEvents, all tree.Item) error {
+// compile sets w.filter, unless the watch has no condition or has done so before.
+func (w *entryIteration) compile(events entryEvents) error {
 	if w.where == nil || w.filter != nil {
 		return nil
+	}
+	all, _ := w.node.Tree().Get(w.entries.Root()) // an event may have only some of the entries
+	if w.isMap {
+		all = objectOnly(all)
 	}
 	passes, err := events.filter(w.entries, *w.where, all)
 	if err == nil {

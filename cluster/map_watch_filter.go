@@ -1,14 +1,13 @@
 package cluster
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 
 	"example.com/gstate/tree"
 )
 
-// entryFilter is the compiled condition of a WatchWhere. The results of its events have other entries too, which their
+// entryFilter is the compiled condition of a WatchWhere. The results of its events can have other entries too, which their
 // methods must hide. They do so when they are called, because a result of its own would cost each watch memory for each entry.
 type entryFilter struct {
 	entries tree.Group
@@ -40,7 +39,7 @@ func (e Event) differing() (current, previous *tree.Result) {
 
 // restrict hides the entries in e that f rejects.
 func (f *entryFilter) restrict(e *Event) {
-	e.filter, e.result, e.before = f, cmp.Or(e.narrowed, e.result), cmp.Or(e.narrowedBefore, e.before)
+	e.filter = f
 	if e.before == nil || len(e.Expelled) == 0 {
 		e.Expelled = nil
 		return
@@ -48,28 +47,23 @@ func (f *entryFilter) restrict(e *Event) {
 	e.Expelled = f.ownExpelled(e.Expelled, e.before.Item(), e.result.Item())
 }
 
-// ownExpelled returns the deletions that concern the entries that have changed from old to now, and that f selects.
+// ownExpelled returns the deletions at, above or inside an entry that f selects in old, and that differs in now.
 // old and now are the items at the root of the entries. It does not modify expelled.
 func (f *entryFilter) ownExpelled(expelled []Expelled, old, now tree.Item) []Expelled {
-	// left has the entries that were selected, and their ancestors. The key of one that has only entered
-	// the filter may have belonged to another entry, so there only a deletion inside an entry that has survived counts.
-	left, entered, depth := map[string]bool{}, map[string]bool{}, 0
+	own, depth := map[string]bool{}, 0 // own has the paths of those entries and of their ancestors
 	for child := range f.entries.Diff(old, now) {
-		was, is := child.Items()
+		was, _ := child.Items()
+		if !f.shows(was) {
+			continue
+		}
 		path, _ := f.entries.Path(child.Key)
 		depth = len(path)
-		switch {
-		case f.shows(was):
-			for n := range path {
-				left[path[:n+1].String()] = true
-			}
-		case was.Exists() && f.shows(is):
-			entered[path.String()] = true
+		for n := range path {
+			own[path[:n+1].String()] = true
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(expelled), func(gone Expelled) bool {
-		entry := gone.Path[:min(len(gone.Path), depth)].String()
-		return !left[entry] && !(entered[entry] && len(gone.Path) > depth)
+		return !own[gone.Path[:min(len(gone.Path), depth)].String()]
 	})
 }
 

@@ -20,15 +20,9 @@ func (w *entryIteration) undoes(events entryEvents, before, after tree.Item) boo
 	if w.isMap {
 		before, after = objectOnly(before), objectOnly(after)
 	}
-	if w.where != nil && w.filter == nil {
-		all, _ := w.node.Tree().Get(w.entries.Root()) // after may have only some of the entries
-		if w.isMap {
-			all = objectOnly(all)
-		}
-		err := w.compile(events, all)
-		if err != nil {
-			return true // the event reports the error
-		}
+	err := w.compile(events)
+	if err != nil {
+		return true // the event reports the error
 	}
 	var changes []entryChange
 	for child := range w.entries.Diff(before, after) {

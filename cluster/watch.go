@@ -50,9 +50,6 @@ type Event struct {
 	Progress bool
 
 	result, before *tree.Result
-	// narrowed and narrowedBefore are result and before without some entries that the filter of a typed watch
-	// rejects. narrowed is nil if the watch has no such results.
-	narrowed, narrowedBefore *tree.Result
 	// filter hides the other entries of result and before in an event of WatchWhere, and is nil in any other.
 	filter *entryFilter
 	// ofView marks an event for the reducer of a View, whose Changes are always child by child.

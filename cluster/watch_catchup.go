@@ -47,12 +47,9 @@ func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, curren
 		if err := replayer.Skip(ctx, latest.Load(), current); err != nil {
 			return err
 		}
-		if w.subscriber.Narrowed() {
-			synced.before = w.query.Result(replayer.Whole(current))
-		}
-		synced.before, err = w.replayUndone(ctx, replayer, latest, current, synced.before)
+		err = w.replayUndone(ctx, replayer, latest, revision)
 		if errors.Is(err, ErrCompacted) {
-			return replayer.Await(func() error { return w.reset(Event{Synced: true}, err) })
+			return replayer.Await(func() error { return w.reset(synced, err) })
 		} else if err != nil {
 			return err
 		}
@@ -68,28 +65,21 @@ func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, curren
 	return w.emit(synced, latest, revision)
 }
 
-// replayUndone yields the events that watchOptions.undoes requests on the way to latest, the result for current. For a
-// narrowed subscriber, whole is the subtree at the start, and replayUndone returns that of the last event.
-func (w *watchLoop) replayUndone(ctx context.Context, replayer *watch.Replayer, latest *watch.LastResult, current *tree.Tree, whole *tree.Result) (*tree.Result, error) {
+// replayUndone yields the events that watchOptions.undoes requests on the way to latest, the result at revision.
+func (w *watchLoop) replayUndone(ctx context.Context, replayer *watch.Replayer, latest *watch.LastResult, revision uint64) error {
 	if w.options.undoes == nil {
-		return whole, nil
+		return nil
 	}
-	goal := watch.Goal{Query: w.query, Revision: current.Revision(), Result: latest.Load(), Trees: w.subscriber.Narrowed(), Coalesced: true}
-	previous := watch.Step{Result: replayer.Result()}
-	err := replayer.Replay(ctx, goal, func(step watch.Step) error {
+	goal := watch.Goal{Query: w.query, Revision: revision, Result: latest.Load(), Coalesced: true}
+	previous := replayer.Result()
+	return replayer.Replay(ctx, goal, func(step watch.Step) error {
 		last := previous
-		previous = step
-		if !w.options.undoes(last.Result.Item(), step.Result.Item()) {
+		previous = step.Result
+		if !w.options.undoes(last.Item(), step.Result.Item()) {
 			return nil
 		}
-		e := Event{before: whole}
-		if last.After != nil {
-			whole = w.query.Result(replayer.Complete(last.After, current))
-			e.result = whole
-		}
-		return w.emit(e, watch.NewLastResult(last.Result), step.Revision-1)
+		return w.emit(Event{}, watch.NewLastResult(last), step.Revision-1)
 	})
-	return whole, err
 }
 
 // authorizePast calls the GuardHistory callback for what result reads.
@@ -127,7 +117,7 @@ func (w *watchLoop) each(ctx context.Context) error {
 	}
 	causes := update.Causes
 	if update.Sole != 0 {
-		err = w.change(Event{Reasons: causes.Reasons, result: update.After, before: update.Before}, causes.Expelled, latest.Load(), update.Sole)
+		err = w.change(Event{Reasons: causes.Reasons}, causes.Expelled, latest.Load(), update.Sole)
 		w.revision = revision
 		return err
 	}
@@ -143,7 +133,7 @@ func (w *watchLoop) each(ctx context.Context) error {
 	}
 	if errors.Is(err, ErrCompacted) {
 		w.unreported.Add(causes)
-		return w.reset(Event{before: update.Before}, err)
+		return w.reset(Event{}, err)
 	}
 	// The replay sees each result, so it may keep none of the deletions that the registry has charged for.
 	if len(causes.Expelled) > 0 && len(w.unreported.Expelled) == 0 {
@@ -154,7 +144,7 @@ func (w *watchLoop) each(ctx context.Context) error {
 
 // replay yields the changes of replayer up to revision, at which the result is latest.
 func (w *watchLoop) replay(ctx context.Context, replayer *watch.Replayer, latest *watch.LastResult, revision uint64) error {
-	goal := watch.Goal{Query: w.query, Revision: revision, Result: latest.Load(), Values: !w.options.onlyChanges, Trees: w.subscriber.Narrowed()}
+	goal := watch.Goal{Query: w.query, Revision: revision, Result: latest.Load(), Values: !w.options.onlyChanges}
 	if err := replayer.Replay(ctx, goal, w.replayed); err != nil {
 		return err
 	}
@@ -167,11 +157,7 @@ func (w *watchLoop) replay(ctx context.Context, replayer *watch.Replayer, latest
 
 // replayed is like change for a step of a replay.
 func (w *watchLoop) replayed(step watch.Step) error {
-	e := Event{Reasons: step.Reasons}
-	if step.After != nil {
-		e.before, e.result = w.query.Result(step.Before), w.query.Result(step.After)
-	}
-	return w.change(e, step.Seen, step.Result, step.Revision)
+	return w.change(Event{Reasons: step.Reasons}, step.Seen, step.Result, step.Revision)
 }
 
 // change yields e if the change with the given revision and automatic deletions alters the result.

@@ -35,8 +35,6 @@ type watchLoop struct {
 	lastSent   *watch.LastResult
 	lastSentAt time.Time
 	unreported watch.Causes
-	// whole is the current subtree while a narrowed subscriber handles an update. Its events describe that subtree.
-	whole *tree.Result
 	// idle fires when a progress event is due. It is nil until await first needs it.
 	idle *time.Timer
 }
@@ -69,7 +67,6 @@ func (w *watchLoop) run(ctx context.Context) error {
 	}
 	for {
 		w.subscriber.Replayed()
-		w.whole = nil // the subtree changes without waking the watch
 		due, err := w.await(ctx)
 		if err != nil {
 			return err
@@ -100,11 +97,7 @@ func (w *watchLoop) subscribe(ctx context.Context) (err error) {
 
 // take returns the subscriber's current result, the tree that it reflects, and what has led to it.
 func (w *watchLoop) take() (*watch.LastResult, *tree.Tree, watch.Update, error) {
-	result, current, update, err := w.node.watches.Take(w.subscriber)
-	if err == nil && w.subscriber.Narrowed() {
-		w.whole = w.query.Result(current)
-	}
-	return result, current, update, err
+	return w.node.watches.Take(w.subscriber)
 }
 
 // begin yields the initial events, up to and including the Synced one.
@@ -194,12 +187,8 @@ func (w *watchLoop) ended(ctx context.Context) error {
 	return nil
 }
 
-// skipUnchanged is a cheaper poll for an idle watch. It returns false if poll is needed. A narrowed
-// subscriber always needs poll, because each of its events has the whole subtree.
+// skipUnchanged is a cheaper poll for an idle watch. It returns false if poll is needed.
 func (w *watchLoop) skipUnchanged() bool {
-	if w.options.entries != nil {
-		return false
-	}
 	revision, unchanged := w.node.watches.UnchangedUntil(w.subscriber)
 	if unchanged {
 		w.revision = max(w.revision, revision)
@@ -234,7 +223,7 @@ func (w *watchLoop) report(result *watch.LastResult, current *tree.Tree, update 
 		w.advance(result, current.Revision())
 		return nil
 	}
-	return w.emit(Event{Reasons: w.unreported.Reasons, before: update.Before}, result, current.Revision())
+	return w.emit(Event{Reasons: w.unreported.Reasons}, result, current.Revision())
 }
 
 // authorize calls the GuardLinks callback if the result follows links.
@@ -257,20 +246,8 @@ func (w *watchLoop) advance(result *watch.LastResult, revision uint64) {
 	}
 }
 
-// widen makes the event of a narrowed subscriber describe the whole subtree, and keeps the subscriber's own
-// results as the narrowed ones. A first event has no earlier result, and gets none.
-func (e *Event) widen(whole, wholeBefore *tree.Result) {
-	e.narrowed, e.narrowedBefore = e.result, e.before
-	e.result = whole
-	if e.before != nil {
-		e.before = wholeBefore
-	}
-}
-
-// emit fills in the remaining fields of an event and yields it. For a narrowed subscriber, e may have the whole
-// subtree before and after the event. Both default to the current one.
+// emit fills in the remaining fields of an event and yields it.
 func (w *watchLoop) emit(e Event, result *watch.LastResult, revision uint64) error {
-	whole, wholeBefore := cmp.Or(e.result, w.whole), cmp.Or(e.before, w.whole)
 	e.result, e.before, e.Revision, e.time = result.Load(), nil, revision, w.node.applied.State().Time
 	err := cmp.Or(w.authorize(e.result), e.result.Err())
 	if err != nil {
@@ -278,9 +255,6 @@ func (w *watchLoop) emit(e Event, result *watch.LastResult, revision uint64) err
 	}
 	if w.lastSent != nil {
 		e.before = w.lastSent.Load()
-	}
-	if whole != nil {
-		e.widen(whole, wholeBefore)
 	}
 	e.Exists = e.result.Exists()
 	if !w.options.onlyChanges {

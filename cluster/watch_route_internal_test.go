@@ -20,17 +20,10 @@ func TestRoutedWatchesYieldTheEventsOfUnroutedOnes(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { newRouteTrial(t, seed).run() })
 		})
-		t.Run(fmt.Sprint(seed, " untyped"), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				r := newRouteTrial(t, seed)
-				r.onlyUntyped = true
-				r.run()
-			})
-		})
 	}
 }
 
-func TestProgressOfARoutedTypedWatchHasTheWholeMap(t *testing.T) {
+func TestProgressOfARoutedTypedWatchHasItsOwnEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRouteTrial(t, 0)
 		for i := range 40 {
@@ -45,8 +38,8 @@ func TestProgressOfARoutedTypedWatchHasTheWholeMap(t *testing.T) {
 			defer stop()
 			_, _, _ = next()
 		}
-		if e, err, _ := next(); err != nil || !e.Progress || e.value().Len() != 40 {
-			t.Errorf("got %v, progress %v and %v, want a progress event with 40 entries", err, e.Progress, e.value())
+		if e, err, _ := next(); err != nil || !e.Progress || e.value().Len() != 1 {
+			t.Errorf("got %v, progress %v and %v, want a progress event with 1 entry", err, e.Progress, e.value())
 		}
 	})
 }
@@ -58,9 +51,7 @@ type routeTrial struct {
 	t *testing.T
 	// nested puts the entries at all.*.apps.* instead of all.*.
 	nested, links bool
-	// onlyUntyped omits the typed watches, with which a router redoes every batch.
-	onlyUntyped bool
-	twins       []watchTwins
+	twins         []watchTwins
 }
 
 type watchTwins struct {
@@ -105,10 +96,8 @@ func (r *routeTrial) run() {
 		for i := 0; step == start && i < size; i++ {
 			crowd = append(crowd, r.untyped(fmt.Sprint("agent = ", 100+i), "]", false))
 			crowd[len(crowd)-1].drain()
-			if !r.onlyUntyped {
-				crowd = append(crowd, r.typed(tree.Field("agent").Equals(100+i), false))
-				crowd[len(crowd)-1].drain()
-			}
+			crowd = append(crowd, r.typed(tree.Field("agent").Equals(100+i), false))
+			crowd[len(crowd)-1].drain()
 		}
 		for i := 0; step == start+20 && size < 8 && i < 12; i++ {
 			crowd = append(crowd, r.untyped(fmt.Sprint("agent = ", 200+i), "]", false))
@@ -146,7 +135,7 @@ func (r *routeTrial) addTwins() {
 		options = append(options, Since(since))
 	}
 	var twins watchTwins
-	if r.IntN(3) == 0 && !r.onlyUntyped {
+	if r.IntN(3) == 0 {
 		agent := tree.Field("agent")
 		where := []tree.Condition{agent.Equals(a), agent.In(a, b), agent.Missing(), tree.And(agent.Equals(a), tree.Field("n").Differs(1))}[r.IntN(4)]
 		twins = watchTwins{fmt.Sprint(where), r.typed(where, every, options...), r.typed(tree.Not(tree.Not(where)), every, options...)}
@@ -186,14 +175,10 @@ func (r *routeTrial) typed(where tree.Condition, every bool, options ...WatchOpt
 	if r.nested {
 		w.entries, _ = tree.ParseGroup("all.*.apps")
 	}
-	synced := false
 	return pull(r.node, watchEntries[any](r.t.Context(), w, pullOptions(every, options)), func(e MapEvent[any]) (Event, string) {
-		text := fmt.Sprint(e.Whole, e.Changes)
-		if synced = synced || e.Synced; synced || every { // a routed watch does not replay the other entries for an undone change
-			text += fmt.Sprint(e.value())
-		}
+		text := fmt.Sprint(e.Whole, e.Changes, e.value())
 		if every && !e.Synced {
-			text += fmt.Sprint(e.Reasons, e.Event.Changes())
+			text += fmt.Sprint(e.Reasons, e.Expelled, e.Event.Changes())
 		}
 		return e.Event, text
 	})

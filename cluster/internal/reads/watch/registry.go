@@ -94,8 +94,7 @@ type passState struct {
 	transition  transition
 	// formerSlice is the query's slice before the pass.
 	formerSlice *tree.Slice
-	// A router sets first to the trees around the first of the changes, and lists their automatic deletions in removals.
-	first    [2]*tree.Tree
+	// A router lists the automatic deletions of the changes in removals.
 	removals []*removal
 	// path is a copy of the query's path, if expelling is set.
 	path tree.Path
@@ -328,7 +327,7 @@ func (r *Registry) publish(q *watchedQuery, since *applied.Hold, old, new *tree.
 	unseen, expelled := q.unseen(), q.expelled // an unseen change need not be replayed
 	for s := range q.subscribers {
 		causes := Causes{q.reasons, q.expelledFor(s)}
-		s.notify(causes, changed, relinked || s.options.Every && (!unseen || len(causes.Expelled) > 0), since, old, new)
+		s.notify(causes, changed, relinked || s.options.Every && (!unseen || len(causes.Expelled) > 0), since)
 	}
 	q.passState = passState{}
 	if q.expelled == expelled {

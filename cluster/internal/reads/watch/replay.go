@@ -111,21 +111,6 @@ func (r *Replayer) evaluate(ctx context.Context, query tree.Query) error {
 // Result returns the result after the last replayed change.
 func (r *Replayer) Result() *tree.Result { return r.result }
 
-// Whole returns a tree that has the past entries of the route. The other entries are past too, or as in current.
-func (r *Replayer) Whole(current *tree.Tree) *tree.Tree { return r.Complete(r.draft.Tree(), current) }
-
-// Complete is like Whole for a tree of an earlier Step.
-func (r *Replayer) Complete(past, current *tree.Tree) *tree.Tree {
-	if !r.span.listed {
-		return past
-	}
-	edit := current.Edit()
-	for _, entry := range r.span.entries {
-		edit.Graft(entry, past)
-	}
-	return edit.Tree()
-}
-
 // Skip reserves the memory of one event that leads to latest, the result for the tree current.
 func (r *Replayer) Skip(ctx context.Context, latest *tree.Result, current *tree.Tree) error {
 	return r.reserveDeltas(ctx, latest, func() int64 { return r.draft.Distance(current) })
@@ -185,8 +170,6 @@ type Step struct {
 	Concerned bool
 	// Seen has those of Change.Expelled that concern the result.
 	Seen []fsm.Expelled
-	// Before and After are the trees around a concerned change, if Goal.Trees is set.
-	Before, After *tree.Tree
 }
 
 // Goal is where a replay ends.
@@ -199,8 +182,6 @@ type Goal struct {
 	Result *tree.Result
 	// Values reports that the consumer builds the value of each result.
 	Values bool
-	// Trees requests Step.Before and Step.After.
-	Trees bool
 	// Coalesced reports that an event can span several changes. The caller has reserved its memory with Skip.
 	Coalesced bool
 }
@@ -242,13 +223,10 @@ func (r *Replayer) replay(ctx context.Context, goal Goal, each func(Step) error)
 			step.Seen = slices.DeleteFunc(step.Seen, func(gone fsm.Expelled) bool { return r.span.omits(gone.Path) })
 		}
 		var before, after *tree.Tree
-		if step.Concerned && (change.Revision != goal.Revision || !allSeen || goal.Trees) {
+		if step.Concerned && (change.Revision != goal.Revision || !allSeen) {
 			if before, after, err = r.redo(ctx, change); err != nil {
 				return false, err
 			}
-		}
-		if goal.Trees {
-			step.Before, step.After = before, after
 		}
 		if change.Revision == goal.Revision {
 			step.Result = goal.Result

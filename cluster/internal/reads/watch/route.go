@@ -98,7 +98,6 @@ func (r *Registry) registerRoute(terms *tree.Route, query tree.Query, typed bool
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	x := r.routerFor(terms, query)
-	x.typed = x.typed || typed
 	rt, exists := x.routes[terms.Values]
 	if !exists {
 		r.mu.lastRoute++

@@ -19,8 +19,6 @@ type router struct {
 	// opening guards scans, which counts the long scans of the collection.
 	opening turn
 	scans   int
-	// typed reports that a typed watch has used one of the routes.
-	typed bool
 
 	// The other fields are zero while no route has a slice.
 	match   *tree.Match[*router]
@@ -248,9 +246,6 @@ func (b *bucket) report(change routedChange, removals []*removal, touched []*wat
 		for _, q := range rt.queries {
 			if q.match != nil {
 				continue
-			}
-			if q.touched == 0 {
-				q.first = [2]*tree.Tree{change.before, change.after}
 			}
 			touched, q.removals = q.touch(*change.Change, touched), append(q.removals, removals...)
 		}

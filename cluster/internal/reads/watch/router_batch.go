@@ -20,9 +20,8 @@ type changedEntry struct {
 // as much as applying the batch. Otherwise examineBatch does nothing and returns false.
 func examineBatch(changes []routedChange, before, after *tree.Tree, touched []*watchedQuery) (_ []*watchedQuery, done bool) {
 	x := changes[0].routers[0]
-	// A typed watch needs the trees around a change, and the elements of an array can move.
 	collection, _ := before.Get(x.path)
-	if x.typed || collection.Kind() != tree.Object {
+	if collection.Kind() != tree.Object { // the elements of an array can move
 		return touched, false
 	}
 	depth, writers := len(x.path), make(map[string]int, len(changes))

@@ -42,6 +42,9 @@ func randomUserOperations(random *rand.Rand, n int) []fsm.Operation {
 	return []fsm.Operation{set(user(i, "score"), number)}
 }
 
+// addSecondRouter makes the registry redo each batch that writes to the users.
+func addSecondRouter(h *fixture) { h.crowd(20, `users[unused = %d]`, Options{}) }
+
 // routedBatches applies random batches to a collection of n users, and describes what a crowd learns of each.
 func routedBatches(t *testing.T, format string, n int, redone bool) (trace []string) {
 	h, random := newFixture(t), rand.New(rand.NewPCG(uint64(n), 1))
@@ -49,7 +52,10 @@ func routedBatches(t *testing.T, format string, n int, redone bool) (trace []str
 	h.addUsers(0, n)
 	crowd := h.crowd(20, format, Options{Every: true})
 	x := crowd[19].route.router
-	if x.typed = redone; !x.examinesEachChange() {
+	if redone {
+		addSecondRouter(h)
+	}
+	if !x.examinesEachChange() {
 		t.Fatalf("%s: the router does not examine each change", format)
 	}
 	for range 150 {
@@ -112,7 +118,10 @@ func TestBatchOfWritesToDifferentEntriesIsNotRedone(t *testing.T) {
 	allocations := func(redone bool) uint64 {
 		h := newFixture(t)
 		h.addUsers(0, 5000)
-		h.crowd(20, `users[score = %d]`, Options{})[0].route.router.typed = redone
+		h.crowd(20, `users[score = %d]`, Options{})
+		if redone {
+			addSecondRouter(h)
+		}
 		var commands [][]byte
 		for i := range 40 {
 			commands = append(commands, h.Command(fsm.Operation{Kind: fsm.OpSet, Path: user(100+100*i, "name"), Value: tree.IntValue(1)}))

@@ -44,8 +44,7 @@ func (r *Registry) Span(ctx context.Context, session *history.Session, s *Subscr
 			entries = append(entries, slices.Clone(entry))
 		}
 	})
-	// Each event of a subscriber with Options.Entries also has the whole collection, which only a full replay rebuilds.
-	if len(entries) == 0 || len(entries) <= maxListed && !(s.Narrowed() && s.options.Every) {
+	if len(entries) <= maxListed {
 		slices.SortFunc(entries, slices.Compare)
 		span.entries, span.listed = slices.CompactFunc(entries, tree.Path.Equal), true
 	}

@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"cmp"
 	"slices"
 	"sync/atomic"
 
@@ -60,8 +59,6 @@ type Update struct {
 	// Sole is the revision of the only change since then that concerns the subscriber's route, which therefore needs
 	// no replay. It is 0 if there may be several.
 	Sole uint64
-	// For a narrowed subscriber, Before is the whole subtree before the first of the changes, and After that after Sole.
-	Before, After *tree.Result
 	// from and to are the slices on which the result was computed at UnchangedUntil, and is now.
 	from, to *tree.Slice
 }
@@ -85,10 +82,10 @@ func (c *Causes) Add(more Causes) {
 }
 
 // notify adds the causes of the changes after the revision of since to the pending update. It wakes
-// the subscriber if the result has changed or wake is set. old and new are the trees around the pass.
-func (s *Subscriber) notify(causes Causes, changed, wake bool, since *applied.Hold, old, new *tree.Tree) {
+// the subscriber if the result has changed or wake is set.
+func (s *Subscriber) notify(causes Causes, changed, wake bool, since *applied.Hold) {
 	s.notified.Store(true)
-	s.pending.Sole, s.pending.After = 0, nil
+	s.pending.Sole = 0
 	if !changed {
 		causes.Reasons = 0 // these changes did not affect the result
 	}
@@ -103,11 +100,6 @@ func (s *Subscriber) notify(causes Causes, changed, wake bool, since *applied.Ho
 			s.unread, s.pending.from = since.Share(), q.formerSlice
 			if q.changes == 1 && q.formerSlice != nil && q.slice != nil {
 				s.pending.Sole = q.touched
-			}
-		}
-		if s.Narrowed() {
-			if s.pending.Before = q.query.Result(cmp.Or(q.first[0], old)); s.pending.Sole != 0 {
-				s.pending.After = q.query.Result(cmp.Or(q.first[1], new))
 			}
 		}
 	}
