@@ -169,16 +169,23 @@ func (n *Node) submitWithKey(ctx context.Context, kind fsm.Kind, body []byte, re
 		return fsm.Answer{}, err
 	}
 	answer, err := n.submitAudited(ctx, kind, body)
-	if request.FirstSince != nil && errors.Is(err, fsm.ErrAnswered) {
-		// The session retains every pending result, so the key is the cause. Only the client knows whether it has sent a repetition.
+	if !errors.Is(err, fsm.ErrAnswered) {
+		request.Learn(answer)
+		return answer, err
+	}
+	// The session retains every pending result, so the key is the cause.
+	if request.FirstSince != nil && key.Earliest != 0 { // only the client knows whether it has sent a repetition
 		return fsm.Answer{}, fmt.Errorf("%w: the cluster may have discarded this Idempotency-Key since revision %d", ErrGivenUp, *request.FirstSince)
 	}
-	request.Learn(answer)
-	return answer, err
+	request.Discarded = true
+	return fsm.Answer{}, &UnknownOutcome{Err: idempotency.ErrDiscarded}
 }
 
 // checkKey fails if the cluster may have lost the key of a repeated request.
 func (n *Node) checkKey(ctx context.Context, request *idempotency.Request) error {
+	if request.Discarded {
+		return &UnknownOutcome{Err: idempotency.ErrDiscarded}
+	}
 	if request.Since == nil {
 		return nil
 	}

@@ -1,8 +1,10 @@
 package fsm
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"example.com/gstate/tree"
@@ -27,7 +29,45 @@ func indexStoredKeys(lives *tree.Tree, level Level) (*keyIndex, error) {
 		}
 		index.groups[group].numbers = numbers
 	}
+	err := index.displaced.load(lives, level)
+	if err != nil {
+		return nil, fmt.Errorf("displaced keys: %w", err)
+	}
 	return index, nil
+}
+
+// load checks the hashes of the displaced keys in a lifetime index, and adds them to x, which is empty.
+func (x *displacedIndex) load(lives *tree.Tree, level Level) error {
+	chunks, exists := lives.Get(atDisplaced)
+	if exists && (level < displacedKeyLevel || chunks.Len() == 0 || chunks.Len() > maxChunks) {
+		return fmt.Errorf("%w: %d chunks at feature level %d", tree.ErrCorrupt, chunks.Len(), level)
+	}
+	// Each chunk began with a key, and each key with a revision.
+	highest := lives.Revision()
+	if exists {
+		_, newest := chunkRange(chunks)
+		if newest < uint64(chunks.Len()) || newest > highest {
+			return fmt.Errorf("%w: the last of %d chunks is %d, at revision %d", tree.ErrCorrupt, chunks.Len(), newest, highest)
+		}
+		highest = newest
+	}
+	closed, _ := lives.Get(atClosed)
+	if uint64(closed.Value().Int()) > highest {
+		return fmt.Errorf("%w: the closed chunk %d is beyond %d", tree.ErrCorrupt, closed.Value().Int(), highest)
+	}
+	number := highest - uint64(chunks.Len())
+	var buffer chunkBuffer
+	for name, chunk := range chunks.Children() {
+		number++
+		size := chunk.Value().Reader().Len()
+		if name != strconv.FormatUint(number, 10) || size == 0 || size > len(buffer) || size%keyHashBytes != 0 {
+			return fmt.Errorf("%w: expected chunk %d, got %q with %d bytes", tree.ErrCorrupt, number, name, size)
+		}
+		for hash := range slices.Chunk(buffer.read(chunk), keyHashBytes) {
+			x.add(keyHash(binary.BigEndian.Uint64(hash)), number)
+		}
+	}
+	return nil
 }
 
 // checkKeyGroup checks one group in a lifetime index of the given revision, and returns the N of each inline key.

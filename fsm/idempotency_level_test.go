@@ -338,13 +338,16 @@ func TestSnapshotWithDamagedKeysIsRejected(t *testing.T) {
 	}
 }
 
-// BenchmarkKeyedWrite applies writes in batches of 16 while the keys are at their capacity.
+// BenchmarkKeyedWrite applies writes in batches of 16 while the keys and the hashes are at their capacity.
 func BenchmarkKeyedWrite(b *testing.B) {
-	for _, level := range []Level{inlineKeyLevel - 1, inlineKeyLevel} {
+	for _, level := range []Level{inlineKeyLevel - 1, inlineKeyLevel, displacedKeyLevel} {
 		for _, callers := range []uint64{1, keyCallers} {
 			b.Run(fmt.Sprintf("level=%d/callers=%d", level, callers), func(b *testing.B) {
 				w := newKeyedWriter(b, level, callers, MaxKeyBytes)
 				applied(b, w.Machine, w.next(40_000))
+				if level >= displacedKeyLevel {
+					w.fillHashes(MaxKeyBytes, maxChunks*chunkHashes)
+				}
 				var logs []*raft.Log
 				for range b.N/16 + 1 {
 					logs = append(logs, w.next(16))

@@ -19,6 +19,8 @@ import (
 // copies its own pages of "ids". Inline keys are added at one end of "order" and removed at the other, so the
 // commands of a batch share the pages that they copy. A keyIndex finds them by ID.
 //
+// idempotency_displaced.go describes the rest of the branch.
+//
 // Raising the level converts nothing: a split key keeps its place in "order" until it is discarded.
 const indexKeys, keyIDs, keyOrder = "keys", "ids", "order"
 
@@ -104,7 +106,7 @@ func findKey(all tree.Item, index *keyIndex, key Key) (keyRecord, bool) {
 
 // storeKey stores the answer to the first command with key, and discards old keys to make room. If the
 // capacity was lowered, the excess is discarded over many commands.
-func (l lifetimeIndex) storeKey(key Key, answer Answer) {
+func (l lifetimeIndex) storeKey(key Key, answer Answer, level Level) {
 	before, _ := l.measureKeys()
 	group, n := keyGroupNames[key.group()], l.edit.Revision()+1
 	entry := tree.Path{atKeys[0], atKeys[1], group, keyOrder, strconv.FormatUint(n, 10)}
@@ -120,32 +122,36 @@ func (l lifetimeIndex) storeKey(key Key, answer Answer) {
 	}
 	size, largest := l.measureKeys()
 	for limit := max(int64(min(key.Capacity, MaxKeyBytes)), before-(size-before), 0); size > limit; size, largest = l.measureKeys() {
-		l.forgetOldestKey(largest, n)
+		id, _ := l.forgetOldestKey(largest, n)
+		if level >= displacedKeyLevel {
+			l.keepHash(id, key.Capacity)
+		}
 	}
 }
 
-// forgetOldestKey discards the oldest key of a group if its N is at most last, and reports whether it did.
-func (l lifetimeIndex) forgetOldestKey(name string, last uint64) bool {
+// forgetOldestKey discards the oldest key of a group if its N is at most last. It returns that key's ID, and whether it did.
+func (l lifetimeIndex) forgetOldestKey(name string, last uint64) (keyID, bool) {
 	at := tree.Path{atKeys[0], atKeys[1], name, keyOrder, ""}
 	order, _ := l.edit.Get(at[:len(at)-1])
 	oldest, exists := firstChild(order)
 	if !exists {
-		return false
+		return keyID{}, false
 	}
 	n, alone, record := keyNumber(oldest), order.Len() == 1, keyRecord{value: oldest.Value()}
 	if n > last {
-		return false
+		return keyID{}, false
 	}
 	at[len(at)-1] = oldest.Key()
-	if id, inline := inlineID(record.value); inline {
+	id, inline := inlineID(record.value)
+	if inline {
 		group, _ := parseKeyGroup(name)
 		l.keys.remove(group, id, n)
 		record.inline = true
 	} else {
-		ids, id := tree.Path{atKeys[0], atKeys[1], name, keyIDs}, record.value.Str()
-		rest, _ := l.edit.Get(tree.Path{atKeys[0], atKeys[1], name, keyIDs, id})
-		record.value = rest.Value()
-		l.removeFrom(ids, id)
+		ids := tree.Path{atKeys[0], atKeys[1], name, keyIDs}
+		split, _ := l.edit.Get(ids)
+		id, record, _ = resolveKeyEntry(oldest.Value(), split)
+		l.removeFrom(ids, oldest.Value().Str())
 	}
 	stored, _ := record.decode() // written by storeKey, or checked by indexStoredKeys
 	l.forgetKeysUpTo(stored.answer.Revision)
@@ -154,7 +160,7 @@ func (l lifetimeIndex) forgetOldestKey(name string, last uint64) bool {
 	} else {
 		l.remove(at)
 	}
-	return true
+	return id, true
 }
 
 // forgetKeysUpTo records that the commands up to revision may have had keys that are not stored.
@@ -173,11 +179,13 @@ func (l lifetimeIndex) expireKeys(now uint64) {
 	aged, _ := l.edit.Get(atAged.Child(indexLast))
 	last := uint64(aged.Value().Int())
 	for _, name := range l.list(atKeys) {
-		for l.forgetOldestKey(name, last) {
+		for more := true; more; {
+			_, more = l.forgetOldestKey(name, last)
 		}
 	}
+	hashesLeft := l.expireHashes()
 	l.remove(atAged)
-	if _, left := l.edit.Get(atKeys); left {
+	if _, left := l.edit.Get(atKeys); left || hashesLeft {
 		l.set(atAged.Child(indexLast), tree.IntValue(int64(l.edit.Revision())))
 		l.set(atAged.Child(fieldDue), tree.IntValue(int64(now+SessionTTL)))
 	}

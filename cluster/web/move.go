@@ -47,7 +47,7 @@ func (h *handler) relocate(ctx context.Context, c *call, move bool) error {
 	} else if request := idempotency.FromContext(ctx); request != nil {
 		// The plan of a repetition fails precisely because the first attempt was applied.
 		first, lookupErr := h.node.Decide(idempotency.NewContext(ctx, request.Lookup()), cluster.Transaction{})
-		if lookupErr == nil || errors.Is(lookupErr, idempotency.ErrReused) || c.retrySince != nil && isInconclusive(lookupErr) {
+		if lookupErr == nil || errors.Is(lookupErr, idempotency.ErrReused) || c.mayRepeatAWrite(lookupErr) {
 			result, err = first, lookupErr
 		}
 	}

@@ -193,13 +193,13 @@ type memoryDemand struct {
 }
 
 // demandOf returns the demand of a command. A malformed command has none, because the state machine
-// rejects it, and neither has one that only gets the stored result of its key.
+// rejects it, and neither has one whose key has been used.
 func demandOf(encoded []byte, state fsm.State) memoryDemand {
 	if growthBound(encoded).wide == 0 {
 		return memoryDemand{}
 	}
 	switch command, err := fsm.DecodeCommand(encoded); {
-	case err != nil, command.Key != nil && state.HasKey(*command.Key):
+	case err != nil, command.Key != nil && (state.HasKey(*command.Key) || state.KeyWasDisplaced(*command.Key)):
 		return memoryDemand{}
 	case command.Kind == fsm.KindStage:
 		part, size := command.Part, int64(len(command.Part.Bytes))

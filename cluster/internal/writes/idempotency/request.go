@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"hash"
 	"math"
@@ -15,6 +16,9 @@ import (
 
 // ErrReused is the error of a request whose key belongs to another request.
 var ErrReused = fsm.ErrKeyReused
+
+// ErrDiscarded is why the outcome is unknown for a request whose key the state machine no longer has.
+var ErrDiscarded = errors.New("the cluster has discarded the result for this Idempotency-Key; read the state to see whether the write was applied")
 
 // Note holds numbers that a request stores with its key.
 type Note = fsm.Note
@@ -32,9 +36,11 @@ type Request struct {
 	// FirstSince, if not nil, is such a revision for a first attempt that its repetition may overtake.
 	FirstSince *uint64
 	// Note is fsm.Key.Note, for writes that have no results of their own. See Learn.
-	Note   fsm.Note
-	writes int
-	lookup bool
+	Note fsm.Note
+	// Discarded reports that a write has failed with ErrDiscarded. The next one would have another key, and must fail too.
+	Discarded bool
+	writes    int
+	lookup    bool
 }
 
 type contextKey struct{}
