@@ -45,7 +45,8 @@ func TestStatusDoesNotTakeAMirrorForAMember(t *testing.T) {
 		{status: api.Status{ID: "a", Role: "leader"}, Members: []api.Member{{ID: "a"}, {ID: "b"}}},
 		{status: api.Status{ID: "b", Role: "mirror", NotReady: "no leader", Staleness: 5}, Members: []api.Member{{ID: "a"}}},
 	}
-	if err := assess(reports); err != nil {
+	err := contradictions(reports)
+	if err != nil {
 		t.Error(err)
 	}
 	const want = "no status from b: list all nodes in --addr to see them\nb is not ready: no leader\nmirror b is cut off, and its state is 5s old\n"

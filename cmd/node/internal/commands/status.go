@@ -41,9 +41,10 @@ members that are not in --addr, and their rows say "via" and its ID. Those
 rows do not affect the exit status, and have "-" for what the poll does not
 report. A node that knows no leader has "none" in the column LEADER.
 
-It exits with status 6 if an address does not respond. It exits with status 1
-if nodes disagree about the cluster name, the members, the leader of a term
-or the digest of a revision.`,
+After the table, it exits with status 6 if a node in --addr does not respond or
+is not ready, as without a quorum. It exits with status 1 if nodes disagree
+about the cluster name, the members, the leader of a term or the digest of a
+revision.`,
 		Example: `  node status --addr 127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
   node status --json`,
 		Args: cli.Arguments(),
@@ -153,12 +154,12 @@ func contradictions(reports []report) error {
 	return errors.Join(found...)
 }
 
-// assess returns an error if the reports disagree or an address did not respond. Disagreement takes
-// precedence.
+// assess returns an error if the reports disagree, an address did not respond, or a node is not ready,
+// in that order of precedence.
 func assess(reports []report) error {
 	found := contradictions(reports)
 	if found == nil {
-		return unreachableNodes(reports)
+		return cmp.Or(unreachableNodes(reports), unreadyNodes(reports))
 	}
 	return &cli.HintedError{
 		Err:  errors.Join(fmt.Errorf("the nodes disagree: %w", found), unreachableNodes(reports)),
@@ -349,6 +350,20 @@ func unreportedMembers(reports []report) (ids []string, failed int) {
 		}
 	}
 	return ids, failed
+}
+
+// unreadyNodes returns an error that lists the nodes that report that they are not ready, or nil if none does.
+func unreadyNodes(reports []report) error {
+	var ids []string
+	for _, r := range reports {
+		if r.err == nil && !r.status.Ready {
+			ids = append(ids, r.status.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return &cli.HintedError{Err: fmt.Errorf("not ready: %s", strings.Join(ids, ", ")), Hint: "see the reason in the output", Code: cli.ExitUnavailable}
 }
 
 // unreachableNodes returns an error that lists the addresses that did not respond, or nil if all did.

@@ -43,9 +43,6 @@ const (
 func TestStatusShowsEachMembersReport(t *testing.T) {
 	a, b := statusOf(t, statusA), statusOf(t, statusB)
 	got := clitest.Run(t.Context(), "", "status", "--addr", a.URL+","+b.URL)
-	if got.Code != cli.ExitOK || got.Stderr != "" {
-		t.Errorf("exit status %d, stderr %q", got.Code, got.Stderr)
-	}
 	want := []string{
 		"MEMBER ROLE LEADER TERM READY REVISION DIGEST ITEMS ADDRESS",
 		"a leader a 3 yes 17 0123456 4 " + host(a.URL),
@@ -58,6 +55,40 @@ func TestStatusShowsEachMembersReport(t *testing.T) {
 	}
 }
 
+func TestStatusFailsWhileAGivenNodeIsNotReady(t *testing.T) {
+	ready, stopped := statusOf(t, statusA).URL, statusOf(t, statusB).URL
+	candidate := statusOf(t, `{"id":"c","role":"candidate","not_ready":"no leader"}`).URL
+	mirror := statusOf(t, `{"id":"m","role":"mirror","not_ready":"cut off"}`).URL
+	foreign := statusOf(t, `{"id":"c","leader":"c","term":3}`).URL
+	forbidden := clitest.RejectWith(t, http.StatusForbidden, "forbidden", "no permission").URL
+	polling := clitest.Script(t, func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, map[string]string{
+			"/v1/status": statusA, "/v1/members": `{"members":[{"id":"a"},{"id":"b"}]}`, "/v1/survey": `{"members":[{"id":"b","ready":false}]}`,
+		}[r.URL.Path])
+	}).URL
+	for _, test := range []struct {
+		name      string
+		addresses []string
+		code      int
+		stderr    string
+	}{
+		{"ready", []string{ready}, cli.ExitOK, ""},
+		{"another member is not ready", []string{polling}, cli.ExitOK, ""},
+		{"no quorum", []string{candidate}, cli.ExitUnavailable, "not ready: c;"},
+		{"some of several", []string{ready, stopped, candidate}, cli.ExitUnavailable, "not ready: b, c;"},
+		{"mirror", []string{ready, mirror}, cli.ExitUnavailable, "not ready: m;"},
+		{"disagreement comes first", []string{ready, foreign}, cli.ExitError, "the nodes disagree"},
+		{"a refusal comes first", []string{candidate, forbidden}, cli.ExitForbidden, "no permission"},
+	} {
+		for flag, start := range map[string]string{"--json=false": "MEMBER", "--json": `{"nodes":[`} {
+			got := clitest.Run(t.Context(), "", "status", flag, "--addr", strings.Join(test.addresses, ","))
+			if got.Code != test.code || !strings.HasPrefix(got.Stdout, start) || !strings.Contains(got.Stderr, test.stderr) {
+				t.Errorf("%s, %s: got %+v, want exit status %d and %q", test.name, flag, got, test.code, test.stderr)
+			}
+		}
+	}
+}
+
 func TestStatusReportsWhyANodeIsNotReady(t *testing.T) {
 	const reason = "a is not ready: no leader for 3s\n"
 	for commitIndex, want := range map[string]string{
@@ -65,7 +96,7 @@ func TestStatusReportsWhyANodeIsNotReady(t *testing.T) {
 		"0": reason + "a has not caught up since it started, so it may show an older state than it has on disk\n",
 	} {
 		node := statusOf(t, `{"id":"a","role":"candidate","not_ready":"no leader for 3s","commit_index":`+commitIndex+`}`)
-		if got := clitest.MustRun(t, "", "status", "--addr", node.URL); !strings.HasSuffix(got, want) {
+		if got := clitest.Run(t.Context(), "", "status", "--addr", node.URL).Stdout; !strings.HasSuffix(got, want) {
 			t.Errorf("with commit index %s, status prints:\n%s", commitIndex, got)
 		}
 	}
@@ -78,7 +109,7 @@ func TestStatusReportsALongStepOnce(t *testing.T) {
 		`"not_ready":"no leader; ` + step + `"`: "a is not ready: no leader; " + step + "\n",
 	} {
 		node := statusOf(t, `{"id":"a","commit_index":7,"progress":"`+step+`",`+fields+`}`)
-		if got := clitest.MustRun(t, "", "status", "--addr", node.URL); !strings.HasSuffix(got, want) || strings.Count(got, step) != 1 {
+		if got := clitest.Run(t.Context(), "", "status", "--addr", node.URL).Stdout; !strings.HasSuffix(got, want) || strings.Count(got, step) != 1 {
 			t.Errorf("with %s, status prints:\n%s", fields, got)
 		}
 	}
@@ -119,7 +150,7 @@ func TestStatusShowsEachMemberOnceWhenOthersAreUnreachable(t *testing.T) {
 func TestStatusWarnsOfNodesThatContradictEachOther(t *testing.T) {
 	const members = `[{"id":"a"},{"id":"b"}]`
 	answer := func(id, cluster, leader string, term, revision int, digest string) string {
-		return fmt.Sprintf(`{"id":%q,"cluster":%q,"leader":%q,"term":%d,"revision":%d,"digest":%q}`,
+		return fmt.Sprintf(`{"id":%q,"ready":true,"cluster":%q,"leader":%q,"term":%d,"revision":%d,"digest":%q}`,
 			id, cluster, leader, term, revision, digest)
 	}
 	first := answer("a", "shop", "a", 3, 17, "0123")
@@ -165,7 +196,7 @@ func TestNodeAskedInTheMidstOfAnElectionIsAskedAgain(t *testing.T) {
 		if r.URL.Path == "/v1/status" && asked.Add(1) > 1 {
 			leader = "a"
 		}
-		fmt.Fprintf(w, `{"id":"b","leader":%q,"term":3}`, leader)
+		fmt.Fprintf(w, `{"id":"b","ready":true,"leader":%q,"term":3}`, leader)
 	})
 	got := clitest.Run(t.Context(), "", "status", "--addr", a.URL+","+b.URL)
 	if got.Code != cli.ExitOK || got.Stderr != "" || strings.Contains(got.Stdout, " b ") {
@@ -200,7 +231,7 @@ func host(url string) string { return strings.TrimPrefix(url, "http://") }
 func equalLines(a, b []string) bool { return strings.Join(a, "\n") == strings.Join(b, "\n") }
 
 func TestStatusSaysWhatHoldsTheLevelBack(t *testing.T) {
-	node := statusOf(t, `{"id":"a","role":"follower","level":5,"known_level":6,"level_held_back":"member c is unreachable"}`)
+	node := statusOf(t, `{"id":"a","role":"follower","ready":true,"level":5,"known_level":6,"level_held_back":"member c is unreachable"}`)
 	got := clitest.Run(t.Context(), "", "status", "--addr", node.URL)
 	if want := "the feature level is 5 instead of 6: member c is unreachable\n"; got.Code != cli.ExitOK || !strings.Contains(got.Stdout, want) {
 		t.Errorf("got %+v, want the line %q", got, want)
@@ -245,7 +276,7 @@ func TestStatusAndMembersNameEachNodeThatIsShortOfCPU(t *testing.T) {
 }
 
 func TestPollsGetTheWholeTimeoutOnlyOnANodeThatIsShortOfCPU(t *testing.T) {
-	for status, wantLong := range map[string]bool{`{"id":"a"}`: false, `{"id":"a","scheduling_delay":1}`: true} {
+	for status, wantLong := range map[string]bool{`{"id":"a","ready":true}`: false, `{"id":"a","ready":true,"scheduling_delay":1}`: true} {
 		for command, wantPolls := range map[string]int64{"status": 1, "members": 2} {
 			var polls atomic.Int64
 			a := clitest.Script(t, func(w http.ResponseWriter, r *http.Request) {
