@@ -50,25 +50,32 @@ func IsYAML(name string, text []byte) bool {
 // multiply the size by more than 16, beyond 1 MiB. Errors give the line where it is known.
 func Convert(text []byte, scalars Scalars) ([]byte, error) {
 	c := converter{scalars: scalars}
-	err := c.convert(text)
+	_, err := c.convert(text)
 	return c.out, err
 }
 
+// ErrPlainText reports a document that is one unquoted string. Almost any text is valid YAML of that kind.
+var ErrPlainText = errors.New("it seems to be plain text: YAML needs a colon and a space after each key, and quotes around a single string")
+
 // ConvertData is like [Convert] with [Typed]. It also returns a note, with its line, for each value that
 // gstate prints in another spelling, such as the number 1.20. Its author may have meant a string.
+// It fails with [ErrPlainText] for a document that is one unquoted string.
 func ConvertData(text []byte) (converted []byte, notes []string, err error) {
 	c := converter{scalars: Typed, noted: map[*yaml.Node]bool{}}
-	err = c.convert(text)
+	root, err := c.convert(text)
+	if err == nil && root.Style == 0 && bytes.HasPrefix(bytes.TrimSpace(c.out), []byte(`"`)) {
+		return nil, nil, ErrPlainText
+	}
 	return c.out, c.notes, err
 }
 
-func (c *converter) convert(text []byte) error {
-	root, err := parse(text)
+func (c *converter) convert(text []byte) (root *yaml.Node, err error) {
+	root, err = parse(text)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	c.line, c.budget = 1, minBudget+maxExpansion*len(text)
-	return c.value(root, 0)
+	return root, c.value(root, 0)
 }
 
 // parse returns the content of the only document in text.

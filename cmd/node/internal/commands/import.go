@@ -36,7 +36,8 @@ func newImportCommand() *cobra.Command {
 'etcdctl get --prefix -w json' or 'consul kv export'. Keys of etcd and Consul
 are split at slashes, and their values become strings. etcd keys with a lease
 need --temporary. import names each YAML value that it stores in another
-spelling, such as 1.20, which is the number 1.2.
+spelling, such as 1.20, which is the number 1.2. It refuses other formats, such
+as KEY=VALUE lines, INI, TOML and CSV, and YAML that is one unquoted string.
 
 With --prefix, import replaces only the item at that path, in one ordinary
 write of at most 4 MiB. --if-empty and --if-unmodified then apply to that item.

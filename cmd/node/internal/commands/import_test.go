@@ -42,6 +42,19 @@ nothing was changed; the cluster is at revision 2
 	exported.Check(t, cli.ExitOK, exported.Stdout, "left out 1 leased")
 }
 
+func TestImportOfAnEnvFileLeavesTheSubtreeAlone(t *testing.T) {
+	node := clitest.OpenNode(t)
+	t.Setenv("GSTATE_ADDR", node.URL)
+	clitest.MustRun(t, "", "set", "app.port", "80")
+	for _, flags := range [][]string{nil, {"--format", "yaml"}} {
+		got := clitest.Run(t.Context(), "DB_HOST=db1\nDB_PORT=5432\n", append([]string{"import", "-", "--prefix", "app"}, flags...)...)
+		got.Check(t, cli.ExitUsage, "", "seems to be KEY=VALUE lines")
+	}
+	if got, want := node.Tree().Root().Value().String(), `{"app":{"port":80}}`; got != want {
+		t.Errorf("the state is %s, want %s", got, want)
+	}
+}
+
 func TestImportAndItsDryRunRejectTheSameSizes(t *testing.T) {
 	t.Setenv("GSTATE_ADDR", clitest.OpenNode(t).URL)
 	array := func(n int, text string) string {

@@ -57,17 +57,17 @@ func Parse(name string, data []byte, options Options) (value tree.Value, notes [
 	}
 	switch format {
 	case YAML:
-		return parseYAML(text)
+		value, notes, err = parseYAML(text)
+		if err != nil {
+			return value, nil, explainYAML(text, err)
+		}
+		return value, notes, nil
 	case JSON:
 		value, err = tree.ParseJSON(text)
-		switch err = textfile.LocateJSONError(text, err); {
-		case err == nil || options.Format != "":
-		case etcdKeyLine.Match(text):
-			err = fmt.Errorf("%w (for etcdctl, add -w json)", err)
-		case yamljson.IsYAML(name, text):
-			err = fmt.Errorf("%w (for YAML, add --format yaml)", err)
+		if err != nil {
+			return value, nil, explainJSON(name, text, options.Format == "", textfile.LocateJSONError(text, err))
 		}
-		return value, nil, err
+		return value, nil, nil
 	}
 	read := func(text []byte) ([]pair, []string, error) { return readEtcd(text, options.Temporary) }
 	if format == Consul {
