@@ -55,6 +55,8 @@ const (
 	maxHistoryPageBytes   = 1 << 20  // the page ends with the revision that exceeds this
 	// changeOverheadBytes covers the field names and punctuation of one difference.
 	changeOverheadBytes = len(`{"path":"","old":,"new":},`)
+	// summaryOverheadBytes covers a summary, apart from its path.
+	summaryOverheadBytes = len(`{"path":"","old_items":1000000,"new_items":1000000,"old_children":100000,"new_children":100000},`)
 	// pageGrowth is the memory of a page and its encoding, as a multiple of that size.
 	pageGrowth = 6
 )
@@ -136,10 +138,11 @@ func itemChangeOf(item tree.Path, change cluster.ItemChange) (entry api.ItemChan
 	entry = api.ItemChange{Revision: change.Revision, Reasons: append([]string{}, change.Reasons.List()...), Changes: []api.Change{}}
 	entry.Time, entry.Author = change.Time, change.Author
 	size = len(entry.Author)
-	for delta := range tree.DiffValues(change.Old, change.New, item) {
-		deleted := max(0, itemCount(delta.Old)-itemCount(delta.New))
+	for delta := range listedDifferences(change.Old, change.New, item) {
+		entries, deleted := deletedBy(delta)
 		if size+changeOverheadBytes >= maxHistoryChangeBytes {
 			entry.Omitted++
+			entry.OmittedEntries += entries
 			entry.OmittedDeleted += deleted
 			continue
 		}
@@ -150,9 +153,12 @@ func itemChangeOf(item tree.Path, change cluster.ItemChange) (entry api.ItemChan
 		after, afterFits := jsonWithin(delta.New, left-len(before))
 		if !beforeFits || !afterFits {
 			if entry.Omitted++; left > 0 {
-				entry.Summaries = append(entry.Summaries, api.ChangeSummary{Path: path, OldItems: itemCount(delta.Old), NewItems: itemCount(delta.New)})
-				size += 2*changeOverheadBytes + len(path)
+				entry.Summaries = append(entry.Summaries, api.ChangeSummary{
+					Path: path, OldItems: itemCount(delta.Old), NewItems: itemCount(delta.New), OldChildren: delta.Old.Len(), NewChildren: delta.New.Len(),
+				})
+				size += summaryOverheadBytes + len(path)
 			} else {
+				entry.OmittedEntries += entries
 				entry.OmittedDeleted += deleted
 			}
 			continue
@@ -166,14 +172,6 @@ func itemChangeOf(item tree.Path, change cluster.ItemChange) (entry api.ItemChan
 		entry.Old, entry.New = before, after
 	}
 	return entry, size + len(entry.Old) + len(entry.New)
-}
-
-// itemCount counts an item and its descendants.
-func itemCount(item tree.Item) int {
-	if !item.Exists() {
-		return 0
-	}
-	return item.Count() + 1
 }
 
 // jsonWithin returns the JSON of an item, unless it has more than limit bytes. An item that does not

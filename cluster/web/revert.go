@@ -86,7 +86,7 @@ func (h *handler) planAndRevert(ctx context.Context, c *call) (result plannedRev
 	result.Revert = api.Revert{Revision: plan.Revision, Target: c.revision, Changes: differences.Changes, Omitted: differences.Omitted, Skipped: plan.Skipped}
 	result.Summaries, result.Persisted, result.Leased = differences.Summaries, plan.Persisted, plan.Leased
 	result.Kept, result.KeptOmitted = keptRecipes(plan.Kept)
-	result.OmittedDeleted = differences.OmittedDeleted
+	result.OmittedDeleted, result.OmittedEntries = differences.OmittedDeleted, differences.OmittedEntries
 	result.Missing = !plan.Old.Exists() && !plan.New.Exists() && plan.Skipped == 0
 	if result.Missing {
 		for range h.node.Declarations(cluster.DeclarationFilter{Prefix: path}) {
@@ -166,7 +166,7 @@ func (h *handler) pastRevert(ctx context.Context, path tree.Path, revision uint6
 			if err == nil && change.Revision == revision {
 				differences, _ := itemChangeOf(path, change)
 				result.Changes, result.Omitted, result.Summaries = differences.Changes, differences.Omitted, differences.Summaries
-				result.OmittedDeleted = differences.OmittedDeleted
+				result.OmittedDeleted, result.OmittedEntries = differences.OmittedDeleted, differences.OmittedEntries
 			}
 			break
 		}
@@ -181,11 +181,5 @@ func (h *handler) onlyRecipesChanged(ctx context.Context, path tree.Path, since 
 		return false
 	}
 	undo, err := h.node.PlanRevert(ctx, path, since)
-	if err != nil {
-		return false
-	}
-	for range tree.DiffValues(undo.Old, undo.New, path) {
-		return false
-	}
-	return true
+	return err == nil && haveEqualValues(undo.Old, undo.New)
 }

@@ -41,12 +41,15 @@ type ItemChange struct {
 	Large bool `json:"large,omitempty"`
 	// Changes lists the differences between the two values, as far as they fit in 64 KiB.
 	// Omitted counts the others. Read the item at Revision and at the revision before it to see them.
+	// An array whose elements have moved to other indexes is one difference.
 	Changes []Change `json:"changes"`
 	Omitted int      `json:"omitted,omitempty"`
 	// Summaries describes omitted differences, as far as they fit in the same 64 KiB.
 	Summaries []ChangeSummary `json:"summaries,omitempty"`
 	// OmittedDeleted counts the items, including descendants, that are deleted by the omitted differences without a summary.
 	OmittedDeleted int `json:"omitted_deleted,omitempty"`
+	// OmittedEntries counts the same items without their descendants.
+	OmittedEntries int `json:"omitted_entries,omitempty"`
 }
 
 // ChangeSummary is a [Change] whose values are too large to send.
@@ -55,6 +58,9 @@ type ChangeSummary struct {
 	// OldItems and NewItems count the item and its descendants. They are 0 if it does not exist.
 	OldItems int `json:"old_items"`
 	NewItems int `json:"new_items"`
+	// OldChildren and NewChildren count the item's direct children.
+	OldChildren int `json:"old_children,omitempty"`
+	NewChildren int `json:"new_children,omitempty"`
 }
 
 // Compaction is the response to POST /v1/history/compact.
@@ -73,8 +79,9 @@ type Revert struct {
 	Changes   []Change        `json:"changes"`
 	Omitted   int             `json:"omitted,omitempty"`
 	Summaries []ChangeSummary `json:"summaries,omitempty"`
-	// OmittedDeleted is as in [ItemChange].
+	// OmittedDeleted and OmittedEntries are as in [ItemChange].
 	OmittedDeleted int `json:"omitted_deleted,omitempty"`
+	OmittedEntries int `json:"omitted_entries,omitempty"`
 	// Skipped counts the leased and ephemeral items that are not brought back.
 	Skipped int `json:"skipped,omitempty"`
 	// Temporary, which only a dry run sets, counts the items to which the parameter "temporary" applies.
