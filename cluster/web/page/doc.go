@@ -11,7 +11,9 @@
 // The UI's files are embedded in the binary, contain no secrets and are served
 // without authentication. The UI contacts no other host. It reads all data through
 // the API, so [web.Config.Authorize] decides what a user sees. If the API requires
-// a token, the UI prompts for one.
+// a token, the UI prompts for one. When the API refuses that token, the UI removes
+// all data from the page before it prompts again. A draft returns if the new token
+// may read its item.
 //
 // Below an [http.StripPrefix], open the UI with a trailing slash: /prefix/.
 //
@@ -29,7 +31,8 @@
 //   - "Edit" replaces the whole value, or removes the item. It asks before either removes children, and fails if the item
 //     has been modified meanwhile. Removing an array's element closes the gap. To edit a large item, press "Show all"
 //     first. An item with more than 65,000 descendants can be removed, but is edited child by child.
-//   - "History" reverts the item to what it was before a change. It asks first, and says how many items that deletes.
+//   - "History" reverts the item to what it was before a change. It asks first, and says how many entries and items that
+//     deletes. For an item inside an array, it shows and reverts the whole array, because elements can move to other indexes.
 //
 // Enter a value as JSON, or a string as text. Text keeps the string's line endings, including the last one. If they are
 // mixed, each carriage return appears as ␍. Text that you type or paste gets the line ending that the form names: CRLF if

@@ -56,7 +56,7 @@ func TestDeletedRecordIsReachedAndRevertedAlone(t *testing.T) {
 	v := openWindow(t, openBrowser(t), serveWritable(t, node)+"#path=users")
 	v.see("#item pre", "u0299")
 	v.openHistory()
-	v.see(".history li", "Deleted 22 items at or below users.")
+	v.see(".history li", "Deleted 11 entries (22 items) at or below users.")
 	v.run(`document.querySelector('.history summary').click()`)
 	must(node.Set(t.Context(), tree.Path{"users", "u0001", "age"}, 2))
 	v.see(".history a", "users.u0001.age")
@@ -96,10 +96,11 @@ func TestRevertAndHistoryNameWhatIsDeleted(t *testing.T) {
 		record         any
 		deletes, entry string
 	}{
-		{"large", large, "4,001 items at or below large", "4,001 items deleted"}, // too large to send
+		{"large", large, "2,000 entries (4,001 items) at or below large", "2,000 entries (4,001 items) deleted"}, // too large to send
 		{"small", 1, "2,001 items at or below small", "2,001 items deleted"},
-		{"some", large, "4,000 items at or below some", "Deleted 4,000 items at or below some."}, // too many differences to send
-		{"nulled", large, "4,000 items at or below nulled", "nulled 4,001 items a single value"},
+		{"some", large, "2,000 entries (4,000 items) at or below some", "Deleted 2,000 entries (4,000 items) at or below some."}, // too many differences to send
+		{"sent", map[string]int{"a": 1}, "2,000 entries (4,001 items) at or below sent", "2,000 entries (4,001 items) deleted"},
+		{"nulled", large, "2,000 entries (4,000 items) at or below nulled", "nulled 2,000 entries (4,001 items) a single value"},
 	} {
 		must(node.Set(t.Context(), tree.Path{test.key}, numbered(2000, test.record)))
 		v.jump(test.key)

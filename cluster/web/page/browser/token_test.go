@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/page"
 	"example.com/gstate/tree"
@@ -76,4 +78,70 @@ func TestLiveQueryContinuesWithANewToken(t *testing.T) {
 	v.see("#token")
 	v.fill("#token input", "new\n")
 	v.see("#query pre", "after")
+}
+
+func TestNoDataStaysAfterAChangeOfToken(t *testing.T) {
+	node := embedWith(t, map[string]any{"guests": map[string]string{"name": "Gina"}, "vault": map[string]string{"secret-key": "secret-value"}})
+	must(must(recipe.NewQueue(node, tree.Path{"vault", "jobs"}, recipe.QueueConfig{})).Put(t.Context(), "secret-task"))
+	var valid atomic.Value
+	valid.Store("admin")
+	v := openWindow(t, openBrowser(t), serve(t, node, web.Config{Authorize: func(r *http.Request) (web.Rights, error) {
+		token := valid.Load().(string)
+		if r.Header.Get("Authorization") != "Bearer "+token {
+			return nil, web.ErrUnauthenticated
+		}
+		return func(_ web.Right, path tree.Path) bool { return token != "guest" || path.HasPrefix(tree.Path{"guests"}) }, nil
+	}}, page.Config{Edit: true})+"#view=recipes&recipe=vault.jobs")
+	signIn := func(token string) {
+		t.Helper()
+		v.see("#token")
+		v.fill("#token input", token+"\n")
+	}
+	wantNoData := func(when string) {
+		t.Helper()
+		text := v.text(`document.documentElement.textContent + [...document.querySelectorAll('textarea')].map(({ value }) => value)`)
+		found := regexp.MustCompile(`.{0,30}(secret|\d items|[Rr]evision \d|healthy|1 waiting).{0,30}`).FindAllString(text, -1)
+		if found != nil {
+			t.Errorf("%s, the page has %q", when, found)
+		}
+	}
+	signIn("admin")
+	v.see("#recipe", "secret-task")
+	v.push("header", "Overview")
+	v.fill("#search input", "vault.secret-key\n")
+	v.see("#item pre", "secret-value")
+	v.push(".actions", "Add to watch list")
+	v.push("#item nav", "vault")
+	v.see("#item pre", "secret-key")
+	v.openHistory()
+	v.expand("edit")
+	v.enter("edit", `"secret draft"`)
+	v.fill("#query input", "vault\n")
+	v.fill("#search input", "value")
+	for _, part := range []string{"#item pre", ".history", "#query pre", "#found", "#watched"} {
+		v.see(part, "secret-value")
+	}
+	v.see("#members", "healthy")
+	v.push(".edit", "Remove")
+	v.see("#confirm")
+
+	valid.Store("guest")
+	v.see("#token")
+	wantNoData("behind the dialog")
+	signIn("guest")
+	v.see("#connection", "no permission")
+	wantNoData("for the guest")
+	picture(t, v, "token-changed")
+
+	// The first user continues with a new token.
+	valid.Store("renewed")
+	signIn("renewed")
+	v.awaitLive()
+	for _, part := range []string{"#item pre", ".history", "#query pre", "#tree"} {
+		v.see(part, "secret-value")
+	}
+	v.see("#members", "healthy")
+	v.await(`document.querySelector('.edit textarea')?.value === '"secret draft"'`)
+	v.push("header", "Recipes")
+	v.see("#recipe", "secret-task")
 }

@@ -51,6 +51,7 @@ const unsendable = /[^\t\x20-\x7e\x80-\xff]/;
 const noAuthorizeText = /has not set web\.Config\.Authorize/;
 
 async function ask(url, options = {}) {
+  if (asking) await asking;
   while (unsendable.test(token)) await askToken('The token has an invalid character, which may be invisible. Copy it from its file again.');
   // The timeout starts again with each attempt, because the user may take long to enter a token.
   const signal = AbortSignal.any([!options.detached && conversation.signal, options.signal, options.timeout && AbortSignal.timeout(options.timeout)].filter(Boolean));
@@ -60,7 +61,8 @@ async function ask(url, options = {}) {
   if (response.ok) return response;
   const problem = new Problem(await response.json().catch(() => ({ detail: `${response.status} ${response.statusText}` })), response.status);
   if (response.status === 401 && !noAuthorizeText.test(problem.message)) {
-    if (token === sent) await askToken(problem.message); // otherwise the user has just entered another
+    if (token === sent) askToken(problem.message); // otherwise the user has just entered another
+    if (!options.detached) signal.throwIfAborted(); // each view reads again from its start, and only a write waits for the new token
   } else if (problem.retryAfter) await obeyLimit(problem.retryAfter);
   else throw problem;
   return ask(url, options);
@@ -88,10 +90,18 @@ export const post = async (path, body, options) =>
   parse(await (await ask(address(path, {}), { ...options, method: 'POST', body, headers: { 'Content-Type': 'application/json' } })).text());
 
 let asking;
+const signOutListeners = [];
+
+/**
+ * onSignOut calls back when the node has refused the token. The next token may be another user's, so the listener must remove
+ * all that it has read from the page, and read again. Its requests wait for that token.
+ */
+export const onSignOut = (listener) => signOutListeners.push(listener);
 
 /** askToken lets the user say who asks. Requests that wait for it share one dialog. */
 function askToken(reason) {
-  asking ??= new Promise((resolve) => {
+  if (asking) return asking;
+  asking = new Promise((resolve) => {
     const dialog = document.getElementById('token');
     const field = dialog.querySelector('input');
     document.getElementById('token-reason').textContent = reason;
@@ -104,6 +114,8 @@ function askToken(reason) {
     }, { once: true });
     dialog.showModal();
   });
+  hangUp();
+  for (const listener of signOutListeners) listener();
   return asking;
 }
 

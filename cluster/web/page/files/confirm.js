@@ -1,8 +1,19 @@
 // The question before an action that cannot be undone.
+import { onSignOut } from './api.js';
 import { write } from './dom.js';
 import { visible } from './text.js';
 
 const dialog = document.getElementById('confirm');
+
+let answer;
+
+// The close event of the previous confirmation can arrive after the next one has opened, and is then ignored.
+dialog.addEventListener('close', () => dialog.open || answer(dialog.returnValue === 'yes'));
+
+onSignOut(() => {
+  dialog.close();
+  for (const part of dialog.querySelectorAll('h2, p')) write(part, '');
+});
 
 /** confirmed asks the user. Unlike window.confirm, it lets the page keep updating. */
 export function confirmed({ question, effect, verb }) {
@@ -11,9 +22,6 @@ export function confirmed({ question, effect, verb }) {
   write(dialog.querySelector('[value="yes"]'), verb);
   dialog.returnValue = '';
   dialog.showModal();
-  // The close event of the previous confirmation can arrive after this one has opened. That event is ignored,
-  // so the previous confirmation stays unresolved and its action does not run.
-  return new Promise((resolve) => {
-    dialog.onclose = () => dialog.open || resolve(dialog.returnValue === 'yes');
-  });
+  answer?.(false); // a confirmation that is still unanswered does not run its action
+  return new Promise((resolve) => { answer = resolve; });
 }

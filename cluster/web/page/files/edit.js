@@ -1,5 +1,6 @@
 // The form that replaces or removes an item. The cluster rejects either if the item has been modified meanwhile.
 import { get } from './api.js';
+import { isIndex } from './arrays.js';
 import { confirmed } from './confirm.js';
 import { count, format, h, set, write } from './dom.js';
 import { ValueField, maxLines } from './field.js';
@@ -124,7 +125,7 @@ export class EditForm {
 async function removalOf(path) {
   const [parent, key] = [path.slice(0, -1), path.at(-1)];
   const plain = { operation: { remove: path }, note: '' };
-  if (!parent.length || !/^(0|[1-9]\d*)$/.test(key)) return plain;
+  if (!parent.length || !isIndex(key)) return plain;
   try {
     const { revision, item } = await get('v1/children', { path: pathText(parent), limit: 0 });
     if (item?.kind !== 'array') return plain;

@@ -1,10 +1,16 @@
 // What has happened to the members while the page was open, also for those who hear it.
+import { onSignOut } from './api.js';
 import { h } from './dom.js';
 import { visible } from './text.js';
 
 const [list, most] = [document.getElementById('events'), 50];
 const time = new Intl.DateTimeFormat([], { timeStyle: 'long' });
 let before;
+
+onSignOut(() => {
+  before = undefined;
+  list.replaceChildren();
+});
 
 /** tellEvents compares what is known of the members, each as {id, leads, health}, with the last time. */
 export function tellEvents(members) {

@@ -1,5 +1,5 @@
 // Polls the health of the node and its cluster once a second.
-import { Problem, get, pause, visibleAgain } from './api.js';
+import { Problem, get, onSignOut, pause, visibleAgain } from './api.js';
 import { diagnose, notReady, unreachable } from './diagnose.js';
 import { pollMirrors } from './mirrors.js';
 
@@ -10,6 +10,7 @@ import { pollMirrors } from './mirrors.js';
  */
 export async function followHealth(polled, forbidden) {
   let poll = pollCluster;
+  onSignOut(() => { poll = pollCluster; });
   for (;;) {
     await visibleAgain();
     try {

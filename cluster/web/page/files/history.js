@@ -1,5 +1,6 @@
 // The past changes of an item, as far back as the cluster retains them.
 import { Problem, get, pause, post } from './api.js';
+import { wholeOf } from './arrays.js';
 import { confirmed } from './confirm.js';
 import { differencesOf, removalText } from './differences.js';
 import { arrange, count, h, set, write } from './dom.js';
@@ -14,7 +15,7 @@ const shownDifferences = 5;
 // Part of the refusal of a revert that would bring back temporary items.
 const needsChoiceText = /add temporary=skip/;
 
-/** History shows one page of the changes of an item, newest first. */
+/** History shows one page of the changes of an item, newest first. For an item inside an array, it shows and reverts that array. */
 export class History {
   #path = [];
   /** pages holds the "before" parameter of each page from the second to the one that is shown. */
@@ -23,6 +24,9 @@ export class History {
   /** entries has the elements of the page by revision. They outlast updates, so that further writes do not take a link from under the pointer. */
   #entries = new Map();
   #forbidden = false;
+  /** listed is the text of the path whose changes are in entries. */
+  #listed;
+  #reverting = false;
 
   /** With edit, each change has a button that reverts the item to what it was before. */
   constructor(edit) {
@@ -30,8 +34,8 @@ export class History {
     this.outcome = h('p', { class: 'note', role: 'status' });
     this.note = h('p', { class: 'note' });
     this.list = h('ol', { class: 'history', tabindex: '0', 'aria-label': 'Changes, newest first' });
-    this.newer = h('button', { type: 'button', onclick: () => this.#turn(this.#pages.slice(0, -1)) }, 'Newer');
-    this.older = h('button', { type: 'button', onclick: () => this.#turn([...this.#pages, this.#next]) }, 'Older');
+    this.newer = h('button', { type: 'button', 'data-repeats': true, onclick: () => this.#turn(this.#pages.slice(0, -1)) }, 'Newer');
+    this.older = h('button', { type: 'button', 'data-repeats': true, onclick: () => this.#turn([...this.#pages, this.#next]) }, 'Older');
     this.element = h('details', { ontoggle: () => this.#turn([]) },
       h('summary', {}, 'History'), this.note, this.outcome, this.list, h('p', { class: 'actions' }, this.newer, this.older));
     this.refresh = steady(() => this.#read());
@@ -46,9 +50,13 @@ export class History {
   /** show turns to another item. */
   show(path) {
     this.#path = path;
+    this.#listed = undefined;
     write(this.outcome, '');
     this.#turn([]);
   }
+
+  /** showsArray reports whether the changes are those of an array around the item. */
+  get showsArray() { return this.#listed !== undefined && this.#listed !== pathText(this.#path); }
 
   /** changed reports that the item may have changed. Only the first page can differ then. */
   async changed() {
@@ -70,9 +78,10 @@ export class History {
     if (!this.element.open) return;
     const pages = this.#pages;
     try {
+      const path = await wholeOf(this.#path);
       // The node's timeout is below that of get, so a long search still returns what it has found.
-      const page = await get('v1/history', { path: pathText(this.#path), before: pages.at(-1), limit: pageSize, timeout: '4s' });
-      if (pages === this.#pages) this.#showPage(page);
+      const page = await get('v1/history', { path: pathText(path), before: pages.at(-1), limit: pageSize, timeout: '4s' });
+      if (pages === this.#pages) this.#showPage(path, page);
     } catch (error) {
       if (pages !== this.#pages) return;
       this.#forbidden = error.code === 'forbidden';
@@ -82,27 +91,38 @@ export class History {
     }
   }
 
-  #showPage({ changes, next, oldest }) {
+  #showPage(path, { changes, next, oldest }) {
+    if (this.#listed !== pathText(path)) this.#entries.clear();
+    this.#listed = pathText(path);
     this.#next = next;
     this.#entries = new Map(changes.map((change) =>
-      [change.revision, this.#entries.get(change.revision) ?? entry(change, this.#path, this.edit && (() => this.#revert(change.revision - 1)))]));
+      [change.revision, this.#entries.get(change.revision) ?? entry(change, path, this.edit && (() => this.#revertOnce(path, change.revision - 1)))]));
     arrange(this.list, [...this.#entries.values()]);
     set(this.older, 'disabled', !next);
     const empty = this.#pages.length ? ' There are no older changes.' : ' This item has not changed since then.';
-    write(this.note, `This node retains changes since revision ${oldest}.` + (changes.length ? '' : empty));
+    const whole = this.showsArray ? `These are the changes of the whole array ${shownPath(path)}. ` : '';
+    write(this.note, `${whole}This node retains changes since revision ${oldest}.` + (changes.length ? '' : empty));
+  }
+
+  /** revertOnce is like revert, but does nothing while another revert is in progress. */
+  async #revertOnce(path, rev) {
+    if (this.#reverting) return;
+    this.#reverting = true;
+    await this.#revert(path, rev).finally(() => { this.#reverting = false; });
   }
 
   /** revert shows what reverting the item to a revision would change, and asks. */
-  async #revert(rev, path = this.#path, choice = {}) {
+  async #revert(path, rev, choice = {}) {
     const address = (more) => 'v1/history/revert?' + new URLSearchParams({ path: pathText(path), rev, timeout: '1m', ...choice, ...more });
     const say = (text) => write(this.outcome, visible(text));
     let plan;
     try {
+      path = await wholeOf(path, rev);
       plan = await post(address({ 'dry-run': true }));
     } catch (error) {
       if (choice.temporary || !needsChoiceText.test(error.message)) return say(`Nothing was written. ${causeOf(error)}`);
       const effect = 'Their lifetimes cannot be restored. To bring them back as permanent items, use the command "gstate revert".';
-      return await confirmed({ question: 'Revert without the temporary items?', effect, verb: 'Leave them out' }) && this.#revert(rev, path, { temporary: 'skip' });
+      return await confirmed({ question: 'Revert without the temporary items?', effect, verb: 'Leave them out' }) && this.#revert(path, rev, { temporary: 'skip' });
     }
     if (!changeCount(plan)) return say('There is nothing to revert.' + exceptionsOf(plan));
     if (!confirm(revertQuestion(path, rev, plan))) return;

@@ -25,8 +25,7 @@ export class Actions {
       if (!action) return;
       write(button, action.label);
       set(button, 'aria-disabled', String(!!action.disabled));
-      // The second click of a double click would undo a pause, or reach the row that has moved up.
-      button.onclick = ({ detail: clicks }) => clicks > 1 || action.disabled || this.#run(action);
+      button.onclick = () => action.disabled || this.#run(action);
     });
   }
 

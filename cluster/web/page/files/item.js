@@ -70,18 +70,33 @@ export class Item {
   show(path) {
     if (this.#shows(path)) return this.refresh();
     this.#path = path;
+    this.#clear();
+    this.#forms = this.#newForms();
+    const step = (keys, text) => h('button', { type: 'button', onclick: () => this.go(keys) }, text);
+    this.trail.replaceChildren(step([], 'root'), ...path.map((key, i) => step(path.slice(0, i + 1), shownKey(key))));
+    this.history.show(path);
+    return this.refresh();
+  }
+
+  /** forget removes all that was read from the view. A draft is kept, and returns when the item has been read again. */
+  forget() {
+    this.#path = [...this.#path]; // discards the reads in progress
+    this.#clear();
+    write(this.facts, '');
+    this.#forms = this.#newForms().map((form, i) => (this.#forms[i].hasDraft || this.#forms[i].submitter.busy ? this.#forms[i] : form));
+    this.history.show(this.#path);
+  }
+
+  #newForms() { return this.edit ? [new AddForm(this.#path), new EditForm(this.#path, () => this.#reread())] : []; }
+
+  #clear() {
     this.#modified = undefined;
     this.#whole = false;
     for (const form of this.#forms) form.element.remove();
-    this.#forms = this.edit ? [new AddForm(path), new EditForm(path, () => this.#reread())] : [];
-    this.all.after(...this.#forms.map((form) => form.element));
     set(this.all, 'hidden', true);
-    const step = (keys, text) => h('button', { type: 'button', onclick: () => this.go(keys) }, text);
-    this.trail.replaceChildren(step([], 'root'), ...path.map((key, i) => step(path.slice(0, i + 1), shownKey(key))));
+    write(this.all, '');
     this.value.replaceChildren();
     showTTL(this.ttl, undefined);
-    this.history.show(path);
-    return this.refresh();
   }
 
   #showAll() {
@@ -102,7 +117,10 @@ export class Item {
     if (path !== this.#path) return;
     showTTL(this.ttl, item);
     if (exists) write(this.facts, factsOf(item, memory));
-    if (exists && item.modified === this.#modified) return;
+    if (exists && item.modified === this.#modified) {
+      if (this.history.showsArray) this.history.recheck(); // another element may have changed
+      return;
+    }
     if (item?.modified !== this.#modified) this.history.changed();
     else this.history.recheck(); // a missing item has no revision, and may have existed since the last look
     this.#modified = item?.modified;
@@ -122,6 +140,7 @@ export class Item {
     } catch (error) {
       showLines(this.value, `The value cannot be shown: ${error.message}`); // it is not read again until it changes
     }
+    this.all.after(...this.#forms.map((form) => form.element).filter((element) => !element.isConnected));
     for (const form of this.#forms) form.update(state);
   }
 }

@@ -1,7 +1,8 @@
 // The page of a gstate node. What it shows comes from the node's HTTP interface
 // alone, and from no other host.
-import { Problem, through } from './api.js';
+import { Problem, onSignOut, through } from './api.js';
 import { report } from './banner.js';
+import { ignoreRepeatedClicks } from './clicks.js';
 import { backupAge, unreachable } from './diagnose.js';
 import { format, h, set, write } from './dom.js';
 import { showFaults } from './faults.js';
@@ -23,6 +24,7 @@ import { pollWatched, watchList } from './watched.js';
 const config = await (await fetch('page/config.json')).json();
 const element = (id) => document.getElementById(id);
 if (config.nodes.length) through(config.nodes[0].url);
+ignoreRepeatedClicks();
 
 const tree = new Tree(element('tree'), async (path) => {
   if (!await item.mayShow(path)) return false;
@@ -145,6 +147,18 @@ function streamChanged(state) {
 // What was asked for in vain can be asked for again; that there was no answer, the header says.
 addEventListener('unhandledrejection', (event) => {
   if (event.reason instanceof Problem || ['AbortError', 'TimeoutError'].includes(event.reason?.name)) event.preventDefault();
+});
+
+onSignOut(() => {
+  confined = false;
+  for (const source of ['health', 'stream']) report(source, undefined);
+  document.title = 'gstate';
+  write(element('where'), '');
+  set(element('cluster'), 'hidden', false);
+  item.forget();
+  recipes.forget();
+  confine([]);
+  show(item.path);
 });
 
 showURL();

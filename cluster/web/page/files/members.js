@@ -1,4 +1,5 @@
 // The members: what each says of itself, and how far it is behind.
+import { onSignOut } from './api.js';
 import { maxLag } from './diagnose.js';
 import { count, format, h, set, write } from './dom.js';
 import { tellEvents } from './events.js';
@@ -12,6 +13,13 @@ const latencies = new Plot('Write latency', 'ms', (n) => `${format(n)} ms`);
 const lags = new Plot('Maximum lag', 'revisions', (n) => count(n, 'revision'));
 document.getElementById('plots').append(writes.element, latencies.element, lags.element);
 let last;
+
+onSignOut(() => {
+  rows.clear();
+  body.replaceChildren();
+  last = undefined;
+  for (const chart of [writes, latencies, lags]) chart.clear();
+});
 
 /** showMembers updates the table, the event log and the charts from a response of /v1/survey. */
 export function showMembers(members) {

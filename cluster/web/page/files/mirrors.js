@@ -1,5 +1,5 @@
 // The mirrors: a summary for each member, and the full list while the user has it open.
-import { get } from './api.js';
+import { get, onSignOut } from './api.js';
 import { count, format, h, set, write } from './dom.js';
 import { versionOf } from './members.js';
 import { visible } from './text.js';
@@ -7,6 +7,8 @@ import { visible } from './text.js';
 const panel = document.getElementById('mirrors');
 const details = panel.querySelector('details');
 const delay = (seconds) => `${(seconds * 1000).toFixed(1)} ms`;
+
+onSignOut(() => showMirrors({ members: [] }));
 
 /** pollMirrors returns the response of /v1/mirrors, or no mirrors if that fails. The health poll reports why. */
 export const pollMirrors = () => get('v1/mirrors', { list: details.open || undefined }).catch(() => ({ members: [] }));

@@ -46,6 +46,13 @@ export class Plot {
     this.#draw(at);
   }
 
+  /** clear removes all points. */
+  clear() {
+    for (const line of this.#lines.values()) line.remove();
+    this.#lines.clear();
+    this.show([{ at: 0, values: {} }]);
+  }
+
   #draw(now) {
     const most = scale(this.#points);
     [most, most / 2, 0].forEach((value, i) => write(this.ticks[i], tick.format(value)));

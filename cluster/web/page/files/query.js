@@ -1,5 +1,5 @@
 // A query whose result is watched: one stream, which tells each new result.
-import { Problem, pauseToReconnect, stream, visibleAgain } from './api.js';
+import { Problem, onSignOut, pauseToReconnect, stream, visibleAgain } from './api.js';
 import { set, write } from './dom.js';
 import { showLines, showValue } from './lines.js';
 
@@ -14,19 +14,22 @@ let stop = new AbortController();
 
 /** query makes the form work. */
 export function query() {
+  let watched = '';
   section.querySelector('form').addEventListener('submit', (event) => {
     event.preventDefault();
-    watch(section.querySelector('input').value.trim());
+    watched = section.querySelector('input').value.trim();
+    watch(watched);
   });
+  onSignOut(() => watch(watched));
 }
 
 async function watch(text) {
   stop.abort();
   const { signal } = (stop = new AbortController());
   set(result, 'hidden', true);
+  result.replaceChildren();
   if (!text) return write(note, 'The result appears here and updates live.');
   write(note, 'Waiting for the result…');
-  result.replaceChildren();
   while (!signal.aborted) {
     await visibleAgain();
     try {

@@ -57,6 +57,14 @@ export class Recipes {
     for (const part of [this.listing, this.detail]) part?.poll.stop();
   }
 
+  /** forget removes all recipes from the page until the next show. */
+  forget() {
+    this.hide();
+    this.detail?.close();
+    this.listing = this.detail = undefined;
+    for (const element of [listingElement, detailElement]) element.replaceChildren();
+  }
+
   #refresh() {
     if (this.shown) for (const part of [this.listing, this.detail]) part?.poll.start();
   }

@@ -1,5 +1,5 @@
 // The field above the tree: it finds keys and values, and goes to a path.
-import { get } from './api.js';
+import { get, onSignOut } from './api.js';
 import { format, h, write } from './dom.js';
 import { root } from './live.js';
 import { parsePath, pathText, shownPath } from './text.js';
@@ -16,6 +16,11 @@ export function search(go) {
     field.value = '';
     find('');
   };
+  onSignOut(() => {
+    leave();
+    list.replaceChildren();
+    write(title, '');
+  });
   field.addEventListener('input', () => {
     clearTimeout(timer);
     timer = setTimeout(() => find(field.value.trim()), 200);

@@ -71,7 +71,7 @@ export class Pager {
 
   constructor(turned) {
     // A button with the attribute "disabled" would lose the focus.
-    const button = (label, turn) => h('button', { type: 'button', onclick: ({ target }) => {
+    const button = (label, turn) => h('button', { type: 'button', 'data-repeats': true, onclick: ({ target }) => {
       if (target.ariaDisabled === 'true') return;
       turn();
       this.show(undefined);

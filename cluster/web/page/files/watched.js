@@ -1,6 +1,6 @@
 // The watch list: items that stay in sight.
-import { get } from './api.js';
-import { flash, h, write } from './dom.js';
+import { get, onSignOut } from './api.js';
+import { arrange, flash, h, write } from './dom.js';
 import { onChange, steady } from './live.js';
 import { isWithin, pathText, shownPath } from './text.js';
 import { summary } from './tree.js';
@@ -22,6 +22,11 @@ export function pollWatched(stream) {
 export function watchList(go) {
   const refresh = steady(() => Promise.all([...watched.values()].filter(({ failure }) => failure !== 'forbidden').map(look)));
   onChange(refresh);
+  onSignOut(() => {
+    // Even a path can be data, so a row returns only if the next token may read its item.
+    for (const entry of watched.values()) Object.assign(entry, { withheld: true, failure: 'unavailable' });
+    list.replaceChildren();
+  });
   return (path) => {
     const text = pathText(path);
     if (!watched.has(text)) watched.set(text, rowOf(path, text, go));
@@ -45,6 +50,12 @@ async function look(entry) {
   const { item, error } = await get('v1/children', { path: entry.text, limit: 0 }).catch((error) => ({ error }));
   if (turn !== entry.turn) return;
   entry.failure = error && (error.code === 'forbidden' ? 'forbidden' : 'unavailable');
+  if (entry.withheld) {
+    if (entry.failure === 'forbidden') watched.delete(entry.text);
+    if (error) return;
+    entry.withheld = false;
+    arrange(list, [...watched.values()].filter(({ withheld }) => !withheld).map(({ row }) => row));
+  }
   if (error) {
     if (error.name === 'AbortError') return; // the node was switched, or the tab hidden
     entry.value.dataset.kind = 'gone';

@@ -32,6 +32,7 @@ const isRejection = (error) => error instanceof Problem && !!error.code && error
 
 /** causeOf describes an error of a request. */
 export function causeOf(error) {
+  if (error.name === 'AbortError') return 'The request was interrupted.';
   if (!(error instanceof Problem && error.code)) return 'The node did not respond.';
   return error.code === 'timeout' ? `The cluster did not respond in time (${error.message}).` : `Reason: ${error.message}`;
 }
