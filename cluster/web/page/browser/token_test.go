@@ -135,11 +135,13 @@ func TestNoDataStaysAfterAChangeOfToken(t *testing.T) {
 
 	// The first user continues with a new token.
 	valid.Store("renewed")
+	v.push("#query", "Watch") // the page repeats no forbidden request on its own
 	signIn("renewed")
 	v.awaitLive()
-	for _, part := range []string{"#item pre", ".history", "#query pre", "#tree"} {
+	for _, part := range []string{"#item pre", ".history", "#query pre"} {
 		v.see(part, "secret-value")
 	}
+	v.see("#tree", "vault")
 	v.see("#members", "healthy")
 	v.await(`document.querySelector('.edit textarea')?.value === '"secret draft"'`)
 	v.push("header", "Recipes")
