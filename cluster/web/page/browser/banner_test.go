@@ -7,9 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -51,6 +53,46 @@ func TestBannerFollowsQuorumLossAndRecovery(t *testing.T) {
 	v.click(`[data-member="c"] [data-fault="kill"]`)
 	v.awaitLive()
 	v.said.check(t)
+}
+
+func TestMemberThatRestartsWithoutAQuorumSaysThatItsDataIsKept(t *testing.T) {
+	var peers []cluster.Peer
+	for _, id := range []string{"a", "b", "c"} {
+		free := must(net.Listen("tcp", "127.0.0.1:0"))
+		peers = append(peers, cluster.Peer{ID: id, Address: free.Addr().String()})
+		free.Close()
+	}
+	dirs, nodes := []string{t.TempDir(), t.TempDir(), t.TempDir()}, make([]*cluster.Node, len(peers))
+	start := func(i int) {
+		node := must(cluster.Open(t.Context(), cluster.Config{ID: peers[i].ID, Dir: dirs[i], Peers: peers}))
+		t.Cleanup(func() { node.Close() })
+		nodes[i] = node
+	}
+	var starts sync.WaitGroup
+	for i := range peers {
+		starts.Go(func() { start(i) })
+	}
+	starts.Wait()
+	for _, node := range nodes {
+		check(node.WaitReady(t.Context()))
+	}
+	must(nodes[0].Set(t.Context(), tree.Path{"users"}, map[string]int{"anna": 1, "bert": 2}))
+	for _, node := range nodes {
+		node.Close()
+	}
+
+	start(0)
+	v := openWindow(t, openBrowser(t), serveWritable(t, nodes[0]))
+	v.awaitBanner("no quorum", "reaches 1 of 3 voters", "Its data is kept: 3 items at revision 1", "b and c")
+	v.see("#where", "data kept", "3 items")
+	if banner := v.text(`document.querySelector('#banner').innerText`); strings.Contains(banner, "still work") || strings.Contains(banner, "shown here") {
+		t.Errorf("the banner promises reads: %s", banner)
+	}
+	picture(t, v, "restarted")
+	start(1)
+	v.awaitBanner("degraded", "Member c is unreachable")
+	v.see("#tree", "users")
+	v.await(`!document.querySelector('#where').textContent.includes('kept')`)
 }
 
 func TestBannerReportsAnUnreachableNode(t *testing.T) {

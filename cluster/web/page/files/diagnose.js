@@ -34,7 +34,7 @@ export const rateLimited = () => ({
 /** diagnose returns the findings for the responses of /v1/status and /v1/survey, the most severe first. */
 export function diagnose(status, members) {
   if (status.role === 'stopped') return [notReady('closed', status.error)];
-  const found = [withStaleness(status, availability(status, members)), memory(status.memory, status.memory_warning), disks(status, members), peers(status, members), backups(status.backup), retention(status.backup), criticalZones(members), missingZones(members)].filter(Boolean);
+  const found = [(awaitsFirstLeader(status) ? withKeptData : withStaleness)(status, availability(status, members)), memory(status.memory, status.memory_warning), disks(status, members), peers(status, members), backups(status.backup), retention(status.backup), criticalZones(members), missingZones(members)].filter(Boolean);
   return [...found.filter(({ kind }) => kind === 'bad'), ...found.filter(({ kind }) => kind !== 'bad')];
 }
 
@@ -70,6 +70,22 @@ function age(seconds) {
 /** withStaleness adds the age of the node's state to a finding, and reports a node that is stale for no other reason. */
 function withStaleness({ staleness }, finding) {
   return staleness ? { ...finding || catchingUp(), age: `The state shown here is ${age(staleness)} old.` } : finding;
+}
+
+/** awaitsFirstLeader reports whether a member serves no reads because it has had no leader since it started. Raft does not persist the commit index. */
+const awaitsFirstLeader = (status) => status.role !== 'mirror' && !status.ready && status.commit_index === 0 && !status.serves_stored_state;
+
+/** withKeptData corrects a finding for such a member, whose empty page must not pass for a loss of data. */
+function withKeptData(status, finding) {
+  const kept = status.items ? `Its data is kept: ${count(status.items, 'item')} at revision ${status.revision}.` : 'Any data on its disk is kept.';
+  return { ...finding, effect: finding.effect.replace(localReads, `${kept} Local reads, watches and browsing resume when the node has caught up.`) };
+}
+
+/** stateSummary describes the node's state for the header. */
+export function stateSummary(status) {
+  const summary = `revision ${status.revision} · ${count(status.items, 'item')}`;
+  if (!awaitsFirstLeader(status)) return summary;
+  return status.items ? `data kept · ${summary}` : 'not caught up';
 }
 
 const cutOff = (reason) => ({

@@ -3,8 +3,8 @@
 import { Problem, onSignOut, through } from './api.js';
 import { report } from './banner.js';
 import { ignoreRepeatedClicks } from './clicks.js';
-import { backupAge, unreachable } from './diagnose.js';
-import { format, h, set, write } from './dom.js';
+import { backupAge, stateSummary, unreachable } from './diagnose.js';
+import { h, set, write } from './dom.js';
 import { showFaults } from './faults.js';
 import { followHealth } from './health.js';
 import { Item } from './item.js';
@@ -176,7 +176,7 @@ followHealth(({ findings, status, members, mirrors, down }) => {
   const zone = status.zone ? ` · zone ${visible(status.zone)}` : '';
   const backup = status.backup ? ` · ${backupAge(status.backup)}` : '';
   document.title = `${status.cluster} · gstate`;
-  write(element('where'), `${visible(status.cluster)} · ${visible(status.id)}${zone}${role} · revision ${status.revision} · ${format(status.items)} items${backup}`);
+  write(element('where'), `${visible(status.cluster)} · ${visible(status.id)}${zone}${role} · ${stateSummary(status)}${backup}`);
 }, () => set(element('cluster'), 'hidden', true));
 
 // Where the page is served for several nodes, one can choose through whose eyes it
