@@ -13,7 +13,7 @@ var flagOfField = map[setting.Name]string{
 	"Peers": "peers", "Join": "join", "Discover": "discover", "Advertise": "advertise", "Listen": "listen", "Nonvoter": "nonvoter",
 	"JoinToken": "join-token", "MirrorToken": "mirror-token", "Network": "certs",
 	"HeartbeatTimeout": "heartbeat", "ElectionTimeout": "election", "SnapshotAge": "snapshot-age", "ReplaceAfter": "replace-after",
-	"HistoryAge": "history-age", "HistoryBytes": "history-bytes", "NoHistory": "no-history",
+	"HistoryAge": "history-age", "HistoryBytes": "history-bytes", "NoHistory": "no-history", "ReactionHold": "reaction-hold",
 	"MemoryBudget": "memory-budget", "Backups.Every": "backup-every",
 }
 

@@ -92,6 +92,8 @@ func (c *Node) Register(flags *pflag.FlagSet) {
 		"how long to retain changes, for resumed watches and reads of earlier revisions")
 	flags.Uint64Var(&c.Config.HistoryBytes, "history-bytes", cluster.DefaultHistoryBytes,
 		"`size` of the retained changes, at least 64KiB; a reaction that is behind can hold up to four times as much")
+	flags.DurationVar(&c.Config.ReactionHold, "reaction-hold", 0,
+		"how long to retain the changes for a reaction that no instance runs (default: seven times --history-age)")
 	flags.BoolVar(&c.Config.NoHistory, "no-history", false, "keep only recent changes in memory, and delete the stored history")
 	flags.Uint64Var(&c.Config.DiskLow, "disk-low", cluster.DefaultDiskLow, "log a warning and drop history when free disk space falls below this `size`")
 	flags.Uint64Var(&c.Config.DiskFull, "disk-full", cluster.DefaultDiskFull, "accept only removals and coordination below this `size` of free disk space, and nothing below half of it")
