@@ -82,7 +82,7 @@ type Revert struct {
 	// OmittedDeleted and OmittedEntries are as in [ItemChange].
 	OmittedDeleted int `json:"omitted_deleted,omitempty"`
 	OmittedEntries int `json:"omitted_entries,omitempty"`
-	// Skipped counts the leased and ephemeral items that are not brought back.
+	// Skipped counts the items that are not brought back because they had a lease, an owner or on-leave operations.
 	Skipped int `json:"skipped,omitempty"`
 	// Temporary, which only a dry run sets, counts the items to which the parameter "temporary" applies.
 	Temporary int `json:"temporary,omitempty"`
@@ -98,7 +98,7 @@ type Revert struct {
 	Missing bool `json:"missing,omitempty"`
 }
 
-// TemporaryChoice says what happens to data with a TTL where that TTL cannot be carried over, as in a revert.
+// TemporaryChoice says what happens to data with a TTL or another lifetime that cannot be carried over, as in a revert.
 type TemporaryChoice string
 
 // The choices. Without one, an operation that meets such data fails.

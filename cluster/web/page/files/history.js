@@ -121,7 +121,7 @@ export class History {
       plan = await post(address({ 'dry-run': true }));
     } catch (error) {
       if (choice.temporary || !needsChoiceText.test(error.message)) return say(`Nothing was written. ${causeOf(error)}`);
-      const effect = 'Their lifetimes cannot be restored. To bring them back as permanent items, use the command "gstate revert".';
+      const effect = 'Their TTLs, owners and on-leave operations cannot be restored. To bring them back as permanent items, use the command "gstate revert".';
       return await confirmed({ question: 'Revert without the temporary items?', effect, verb: 'Leave them out' }) && this.#revert(path, rev, { temporary: 'skip' });
     }
     if (!changeCount(plan)) return say('There is nothing to revert.' + exceptionsOf(plan));
@@ -140,7 +140,7 @@ const changeCount = ({ changes, omitted = 0, persisted = 0 }) => changes.length 
 /** exceptionsOf describes the temporary items and the recipes that a revert treats specially. */
 function exceptionsOf({ skipped, persisted, leased, kept = [], kept_omitted: more = 0 }) {
   return [['Not brought back', skipped], ['Permanent again', persisted], ['Still temporary', leased]]
-    .map(([label, n]) => n ? ` ${label}: ${count(n, 'leased or ephemeral item')}.` : '').join('') +
+    .map(([label, n]) => n ? ` ${label}: ${count(n, 'item')}.` : '').join('') +
     (kept.length ? ` Left alone: ${count(kept.length + more, 'recipe')}. Revert a recipe's own path to take it back.` : '');
 }
 
