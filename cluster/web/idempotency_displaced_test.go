@@ -53,6 +53,7 @@ func TestRepetitionWithADisplacedKeyHasAnUnknownOutcome(t *testing.T) {
 		writeWithNewKeys(t, a, displacingWrites)
 		expect(t, 200, ask(t, a, "DELETE /v1/state/lock"))
 		revision := a.Tree().Revision()
+		expect(t, 200, ask(t, a, fmt.Sprintf(`POST /v1/history/compact {"revision": %d}`, revision))) // the revert cannot be planned again
 		repeat := func(id string) {
 			start := time.Now()
 			for i, request := range requests {

@@ -38,7 +38,7 @@ func (h *handler) revert(ctx context.Context, c *call) error {
 		switch revision, lookupErr := h.lookUpRevert(ctx, lookup); {
 		case lookupErr == nil:
 			result, request, err = plannedRevert{Revision: revision}, lookup, nil
-		case c.retrySince != nil && isInconclusive(lookupErr):
+		case c.mayRepeatAWrite(lookupErr):
 			err = lookupErr // the rejection would deny that an earlier attempt was applied
 		}
 	}
