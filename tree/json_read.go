@@ -301,6 +301,8 @@ func (j *jsonReader) hex() (rune, error) {
 	return rune(n), nil
 }
 
+var errLinkForm = fmt.Errorf("key %q is reserved, and only a tree.Path or a tree.Value makes a link: %w", mapKey, ErrInvalid)
+
 // parseSpecial converts an object with the key "_" to a Bytes or Link value. Unknown forms are
 // errors, so that new forms can be added without changing the meaning of stored data.
 func (r rules) parseSpecial(members []member) (Value, error) {
@@ -313,7 +315,7 @@ func (r rules) parseSpecial(members []member) (Value, error) {
 		return parseBytes(bytes.Str())
 	case len(members) == 2 && form.Str() == linkForm && link.Kind() == String:
 		if r.noLinks {
-			return Value{}, fmt.Errorf("key %q is reserved, and only a tree.Path or a tree.Value makes a link: %w", mapKey, ErrInvalid)
+			return Value{}, errLinkForm
 		}
 		return parseLink(link.Str())
 	}

@@ -145,13 +145,14 @@ type differentialGenerator struct {
 }
 
 // leaf returns a type that is not generated. inMap excludes those whose pointers have more marshal methods.
+// Those with MarshalJSONTo or AppendText on the pointer come only where they are addressable.
 func (g *differentialGenerator) leaf(inMap bool) reflect.Type {
 	switch choice := g.IntN(5); {
 	case choice < 2:
 		return reflect.TypeOf(drawOne[any](&g.goGenerator, false, 0, uint8(0), 0.0, "", []byte(nil), time.Time{}, netip.Addr{},
 			json.Number(""), jsontext.Value(nil), new(any), evenZero(0)))
 	case choice == 2 && !inMap:
-		return reflect.TypeOf(drawOne[any](&g.goGenerator, writesToPointer{}, writesPointer{}, appendsPointer{}, pointerToAndJSON{}, pointerAndText{}))
+		return reflect.TypeOf(drawOne[any](&g.goGenerator, &writesToPointer{}, writesPointer{}, []appendsPointer{}, &pointerToAndJSON{}, pointerAndText{}))
 	}
 	return reflect.TypeOf(drawOne[any](&g.goGenerator, writesTo{}, writesToIfOdd{}, writesJSON{}, writesText{}, appendsText{},
 		readsFrom{}, readsFromArrays{}, readsJSON{}, readsText{}, appendedByte(0), appendedString(""), streamedMap(nil), otherMethods{},
@@ -235,7 +236,7 @@ func (g *differentialGenerator) populate(v reflect.Value) {
 	case t.Kind() == reflect.String:
 		set("x", "7", "<é>")
 	case t.Kind() == reflect.Interface:
-		set(1, "x", []any{nil}, writesTo{1}, appendsPointer{2}, &writesToPointer{3}, (*writesTo)(nil))
+		set(1, "x", []any{nil}, writesTo{1}, writesPointer{2}, &writesToPointer{3}, (*writesTo)(nil))
 	case t.Kind() == reflect.Pointer:
 		v.Set(reflect.New(t.Elem()))
 		g.populate(v.Elem())
@@ -358,7 +359,7 @@ type (
 		appendsText
 	}
 	pointerAndReader struct {
-		writesToPointer
+		writesPointer
 		readsFrom
 	}
 	twoRests struct {
@@ -392,8 +393,10 @@ var jsonExceptions = []struct {
 	{"a duplicate key", jsontext.Value(`{"a":1,"a":2}`), ``, `{"a":1,"a":2}`},
 	{"the bytes of a raw message", jsontext.Value(`{"b":1,"a":2}`), `{"a":2,"b":1}`, `{"b":1,"a":2}`},
 	{"content that would be lost whole", errors.New("x"), ``, `{}`},
-	{"a pointer method in a map", map[string]writesToPointer{"a": {1}}, `{"a":1}`, `{"a":{"ToPointer":1}}`},
-	{"a pointer method beside an unmarshal method", pointerAndReader{}, `0`, `{"ToPointer":0,"From":""}`},
+	{"a pointer method in a map", map[string]writesPointer{"a": {1}}, `{"a":[[1]]}`, `{"a":{"Pointer":1}}`},
+	{"MarshalJSONTo on the pointer", writesToPointer{1}, `1`, `{"ToPointer":1}`},
+	{"AppendText on the pointer", appendsPointer{1}, `"pointer 1"`, `{"AppendPointer":1}`},
+	{"a pointer method beside an unmarshal method", pointerAndReader{}, `[[0]]`, `{"Pointer":0,"From":""}`},
 	{"MarshalText before AppendText", textAndAppend{}, `"text 0"`, `"append 0"`},
 	{"string on a type with a method", withField(streamedInt(1), ",string"), `{"F":1}`, `{"F":"1"}`},
 	{"format", withField(1, ",format:x"), `{"F":1}`, ``},

@@ -34,6 +34,11 @@ func (e *goEncoder) encode(p *typePlan, v reflect.Value, depth int) (Value, erro
 			return value, err
 		}
 	}
+	return e.encodeKind(p, v, depth)
+}
+
+// encodeKind is like encode, but ignores the marshal methods of v itself.
+func (e *goEncoder) encodeKind(p *typePlan, v reflect.Value, depth int) (Value, error) {
 	switch p.kind {
 	case reflect.Bool:
 		return BoolValue(v.Bool()), nil
@@ -80,16 +85,15 @@ func (e *goEncoder) custom(p *typePlan, v reflect.Value, depth int) (value Value
 		value, err = e.rules.number(cmp.Or(v.String(), "0"))
 		return value, true, err
 	}
-	// Like encoding/json, custom skips a pointer method of an unaddressable value, but not if the
-	// type has an unmarshal method, which could not read the result.
-	if v.CanAddr() || p.byPointer && p.unmarshal != byKind {
-		v = addressOf(v)
+	target := v
+	if v.CanAddr() || p.byPointer {
+		target = addressOf(v)
 	}
 	if p.marshal == asTime {
-		value, err = timeValue(p, v)
+		value, err = timeValue(p, target)
 		return value, true, err
 	}
-	receiver := v.Interface()
+	receiver := target.Interface()
 	text, isJSON, err := marshalJSON(receiver)
 	handled = isJSON
 	if !isJSON {
@@ -99,15 +103,15 @@ func (e *goEncoder) custom(p *typePlan, v reflect.Value, depth int) (value Value
 	case !handled || err != nil:
 		return Value{}, handled, errMarshal(p, err)
 	case isJSON:
-		value, err = e.marshaled(p, text, depth)
+		value, err = e.marshaled(p, v, text, depth)
 		return value, true, err
 	}
 	s := string(text)
 	return StringValue(s), true, checkText(s)
 }
 
-// marshaled converts the result of a JSON method of the type p.
-func (e *goEncoder) marshaled(p *typePlan, text []byte, depth int) (Value, error) {
+// marshaled converts the result of a JSON method of v, which has the plan p.
+func (e *goEncoder) marshaled(p *typePlan, v reflect.Value, text []byte, depth int) (Value, error) {
 	if isNumber(string(text)) { // such as a big.Int; a position in this text would mean nothing
 		number, err := e.rules.number(string(text))
 		if err != nil {
@@ -116,10 +120,37 @@ func (e *goEncoder) marshaled(p *typePlan, text []byte, depth int) (Value, error
 		return number, nil
 	}
 	value, err := e.rules.parseJSON(text, depth)
+	if errors.Is(err, errLinkForm) {
+		// The text does not show whether a Value or a request's body has spelled a link, but the fields of v do.
+		withLinks := e.rules
+		withLinks.noLinks = false
+		linked, textErr := withLinks.parseJSON(text, depth)
+		fields, fieldsErr := e.encodeKind(p, v, depth)
+		if textErr == nil && fieldsErr == nil && linked.hasOnlyLinksOf(fields) {
+			return linked, nil
+		}
+	}
 	if err != nil {
 		return Value{}, fmt.Errorf("JSON of %v: %w", p.typ, err)
 	}
 	return value, nil
+}
+
+// hasOnlyLinksOf reports whether other has each link of v in the same position.
+func (v Value) hasOnlyLinksOf(other Value) bool {
+	for i, element := range v.elements() {
+		counterpart, _ := other.Get(indexKey(i))
+		if !element.hasOnlyLinksOf(counterpart) {
+			return false
+		}
+	}
+	for _, m := range v.members() {
+		counterpart, _ := other.Get(m.key)
+		if !m.value.hasOnlyLinksOf(counterpart) {
+			return false
+		}
+	}
+	return v.Kind() != Link || v.Equal(other)
 }
 
 // timeValue converts a time.Time or a pointer to one.

@@ -21,20 +21,24 @@ func (p *typePlan) findMethods() {
 	}
 	pointer := reflect.PointerTo(p.typ)
 	switch {
-	case implements[jsonv2.MarshalerTo](pointer):
-		p.marshal, p.byPointer = byJSONMethod, !implements[jsonv2.MarshalerTo](p.typ)
-	case implements[json.Marshaler](pointer):
-		p.marshal, p.byPointer = byJSONMethod, !implements[json.Marshaler](p.typ)
-	case implements[encoding.TextMarshaler](pointer):
-		p.marshal, p.byPointer = byTextMethod, !implements[encoding.TextMarshaler](p.typ)
-	case implements[encoding.TextAppender](pointer):
-		p.marshal, p.byPointer = byTextMethod, !implements[encoding.TextAppender](p.typ)
-	}
-	switch {
 	case implements[jsonv2.UnmarshalerFrom](pointer), implements[json.Unmarshaler](pointer):
 		p.unmarshal = byJSONMethod
 	case implements[encoding.TextUnmarshaler](pointer):
 		p.unmarshal = byTextMethod
+	}
+	// Like encoding/json, MarshalJSON and MarshalText are skipped if they need an address that the value lacks, unless
+	// an unmarshal method would then get a form that it cannot read. The other two are always called, as by
+	// encoding/json/v2, on which their authors may rely to redact a secret.
+	unmarshals := p.unmarshal != byKind
+	switch {
+	case implements[jsonv2.MarshalerTo](pointer):
+		p.marshal, p.byPointer = byJSONMethod, !implements[jsonv2.MarshalerTo](p.typ)
+	case implements[json.Marshaler](pointer):
+		p.marshal, p.byPointer = byJSONMethod, unmarshals && !implements[json.Marshaler](p.typ)
+	case implements[encoding.TextMarshaler](pointer):
+		p.marshal, p.byPointer = byTextMethod, unmarshals && !implements[encoding.TextMarshaler](p.typ)
+	case implements[encoding.TextAppender](pointer):
+		p.marshal, p.byPointer = byTextMethod, !implements[encoding.TextAppender](p.typ)
 	}
 }
 

@@ -5,9 +5,16 @@ import (
 	"encoding/json/jsontext"
 	jsonv2 "encoding/json/v2"
 	"errors"
+	"log/slog"
+	"math/big"
+	"net"
+	"net/netip"
+	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 )
 
 var errMethod = errors.New("the method failed")
@@ -102,6 +109,86 @@ func TestOnlyPathsAndValuesMakeLinks(t *testing.T) {
 	got, err := ValueOf(json.RawMessage(`{"_":"$bytes","base64":"YQ=="}`))
 	if err != nil || got.Kind() != Bytes {
 		t.Errorf("raw bytes give %v, %v", got, err)
+	}
+}
+
+// aliased has the usual MarshalJSON method, which adds a member to the fields.
+type aliased struct {
+	Owner Value          `json:"owner"`
+	Path  Path           `json:"path,omitempty"`
+	Body  map[string]any `json:"body,omitempty"`
+	Parts []aliased      `json:"parts,omitempty"`
+	added jsontext.Value
+}
+
+func (a aliased) MarshalJSON() ([]byte, error) {
+	type fields aliased
+	return json.Marshal(struct {
+		fields
+		Added jsontext.Value `json:"added,omitempty"`
+	}{fields(a), a.added})
+}
+
+func TestMarshalMethodKeepsTheLinksOfValueFields(t *testing.T) {
+	const form = `{"_":"$ref","path":"users.anna"}`
+	link := parse(t, form)
+	for _, c := range []struct {
+		value aliased
+		want  string // empty for ErrInvalid
+	}{
+		{aliased{Path: Path{"a"}}, `{"owner":null,"path":["a"]}`},
+		{aliased{Owner: link, added: jsontext.Value(`1`)}, `{"added":1,"owner":LINK}`},
+		{aliased{Parts: []aliased{{}, {Owner: link}}}, `{"owner":null,"parts":[{"owner":null},{"owner":LINK}]}`},
+		{aliased{Body: map[string]any{"l": link}}, `{"body":{"l":LINK},"owner":null}`},
+		{aliased{Owner: link, added: jsontext.Value(form)}, ``},
+		{aliased{Owner: link, Body: map[string]any{"_": "$ref", "path": "users.anna"}}, ``},
+		{aliased{Parts: []aliased{{added: jsontext.Value(form)}}}, ``},
+	} {
+		got, err := ValueOf(c.value)
+		want := strings.ReplaceAll(c.want, "LINK", form)
+		if want == "" && !errors.Is(err, ErrInvalid) || want != "" && (err != nil || got.String() != want) {
+			t.Errorf("%+v gives %v, %v; want %s", c.value, got, err, want)
+		}
+	}
+}
+
+// encoding/json/v2 calls these methods for any value, so their authors can rely on them to redact.
+func TestNewPointerMethodsAreCalledForUnaddressableValues(t *testing.T) {
+	type record struct {
+		To     writesToPointer
+		Append appendsPointer
+		Any    any
+		Array  [1]writesToPointer
+	}
+	value := record{writesToPointer{1}, appendsPointer{2}, writesToPointer{3}, [1]writesToPointer{{4}}}
+	want, err := jsonv2.Marshal(value)
+	must(t, err)
+	got, err := ValueOf(value)
+	if err != nil || !sameJSON(got, want) {
+		t.Errorf("got %v, %v; want %s", got, err, want)
+	}
+}
+
+func TestStandardTypesKeepTheirForms(t *testing.T) {
+	for want, value := range map[string]any{
+		`"WARN"`:                                 slog.LevelWarn,
+		`"10.0.0.1"`:                             net.IPv4(10, 0, 0, 1),
+		`{"10.0.0.0/8":1}`:                       map[netip.Prefix]int{netip.MustParsePrefix("10.0.0.0/8"): 1},
+		`7`:                                      *big.NewInt(7),
+		`"1/3"`:                                  *big.NewRat(1, 3),
+		`"1.5"`:                                  *big.NewFloat(1.5),
+		`"a+"`:                                   *regexp.MustCompile("a+"),
+		`"00000000-0000-0000-0000-000000000000"`: uuid.UUID{},
+		`{"1970-01-01T00:00:00Z":[1.5]}`:         map[time.Time][]json.Number{time.Unix(0, 0).UTC(): {"1.5"}},
+		`{"a":[1]}`:                              json.RawMessage(`{"a":[1]}`),
+	} {
+		stored, err := ValueOf(value)
+		read := reflect.New(reflect.TypeOf(value)).Interface()
+		err = errors.Join(err, stored.Decode(read))
+		again, _ := ValueOf(read)
+		if err != nil || stored.String() != want || !again.Equal(stored) {
+			t.Errorf("%T is stored as %v and read as %v, %v; want %s", value, stored, again, err, want)
+		}
 	}
 }
 

@@ -15,8 +15,9 @@ import (
 //   - A float is a Float even if it is a whole number. A float32 becomes the
 //     float64 of its shortest decimal form, so float32(0.1) is stored as 0.1.
 //   - An unsigned integer above the int64 range is a String of 20 decimal digits.
-//   - A marshal method with a pointer receiver is also called for an element of a map, and
-//     for any other value that is not addressable if the type has an unmarshal method.
+//   - A marshal method with a pointer receiver is also called for an element of a map. For any other value
+//     that is not addressable, it is called if the type has an unmarshal method, if it is MarshalJSONTo,
+//     or if it is AppendText and the type's only marshal method.
 //   - MarshalText takes precedence over AppendText.
 //   - The tag option "string" has no effect on a type with a marshal method, and "format" has none at all.
 //   - A name in a tag is ignored if it has a character other than a letter, a digit, a space or ASCII
@@ -30,7 +31,8 @@ import (
 //     keys, and a []byte is a base64 string unless that would exceed
 //     [MaxValueBytes].
 //   - Only a Path or a Value makes a Link. The $ref form of ParseJSON is rejected in a map, a json.RawMessage
-//     and the result of a marshal method, because it may come from a request's body.
+//     and the result of a marshal method, because it may come from a request's body. A method may write
+//     a link only in the position in which it would be stored without the method.
 //   - A struct that embeds [Unknown] also writes the fields that Decode has kept there.
 //   - A time.Time whose zone offset has seconds is stored in UTC.
 //   - A struct that has no field to store is rejected if it has content, which would be lost whole. An example is a

@@ -13,7 +13,7 @@ type typePlan struct {
 	typ                reflect.Type
 	kind               reflect.Kind
 	marshal, unmarshal conversion
-	byPointer          bool // the marshal method has a pointer receiver
+	byPointer          bool // the marshal method has a pointer receiver, and is called even for an unaddressable value
 	duration           bool // the type is time.Duration
 
 	key, elem *typePlan       // of a map; elem also of a pointer, slice or array

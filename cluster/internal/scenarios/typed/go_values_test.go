@@ -6,7 +6,6 @@ import (
 	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
-	"maps"
 	"strings"
 	"testing"
 
@@ -46,7 +45,7 @@ func (p *bridgedPrice) UnmarshalJSON(text []byte) error { return json.Unmarshal(
 
 type appendedToken string
 
-func (appendedToken) AppendText(b []byte) ([]byte, error) { return append(b, "redacted"...), nil }
+func (*appendedToken) AppendText(b []byte) ([]byte, error) { return append(b, "redacted"...), nil }
 
 type invoice struct {
 	Price streamedPrice  `json:"price,omitzero"`
@@ -120,6 +119,30 @@ func TestUpdateKeepsWhatTagOptionsAndLinksHold(t *testing.T) {
 	})
 }
 
+// ticket has the usual MarshalJSON method, and a link.
+type ticket struct {
+	Title string     `json:"title"`
+	Owner tree.Value `json:"owner"`
+}
+
+func (k ticket) MarshalJSON() ([]byte, error) {
+	type fields ticket
+	return json.Marshal(fields(k))
+}
+
+func TestRecordWithMarshalMethodKeepsItsLink(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node := c.Node("a")
+		ref := cluster.NewRef[ticket](node, tree.Path{"ticket"})
+		scenarios.Must(ref.Put(t.Context(), ticket{"a", tree.LinkValue(tree.Path{"anna"})}))
+		scenarios.Must(ref.Update(t.Context(), func(k ticket) (ticket, error) {
+			k.Title = "b"
+			return k, nil
+		}))
+		expectText(t, node, ref.Path(), `{"owner":{"_":"$ref","path":"anna"},"title":"b"}`)
+	})
+}
+
 // This is the changelog's migration for types whose methods v0.11.0 did not call.
 func TestMigrationOfValuesStoredWithoutTheirMethods(t *testing.T) {
 	const old = `{"Cents":250,"Currency":"EUR"}`
@@ -161,17 +184,25 @@ func TestMigrationOfEmbeddedFieldsFromTheirOldKeys(t *testing.T) {
 	type record = map[string]tree.Value
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node, path := c.Node("a"), tree.Path{"contacts"}
-		storeText(t, node, path, `{"new":{"city":"Rome","fax":2},"old":{"Extra":{"fax":1},"Home":{"city":"Oslo"},"other":1},"sparse":{"Extra":null,"Home":{"city":""}}}`)
+		storeText(t, node, path, `{"new":{"city":"Rome","fax":2},"old":{"Extra":{"fax":1,"other":2},"Home":{"city":"Oslo"},"other":1},"sparse":{"Extra":null,"Home":{"city":""}}}`)
 		_, err := cluster.NewRef[contact](node, path.Child("old")).Get()
 		if !errors.Is(err, cluster.ErrWrongKind) {
 			t.Errorf("before the migration, Get gives %v", err)
+		}
+		_, err = cluster.NewMap[contact](node, path).Find(cluster.Search{Where: tree.Field("Home.city").Equals("Oslo")})
+		if !errors.Is(err, cluster.ErrInvalid) {
+			t.Errorf("a search that was written for the old form gives %v", err)
 		}
 		for _, changed := range []int{2, 0} {
 			result, err := cluster.NewMap[record](node, path).Migrate(t.Context(), func(r record) (record, error) {
 				for _, name := range []string{"Home", "Extra"} {
 					old := r[name]
 					delete(r, name)
-					maps.Insert(r, old.Members())
+					for key, value := range old.Members() {
+						if _, taken := r[key]; !taken {
+							r[key] = value
+						}
+					}
 				}
 				return r, nil
 			})
