@@ -41,10 +41,10 @@ members that are not in --addr, and their rows say "via" and its ID. Those
 rows do not affect the exit status, and have "-" for what the poll does not
 report. A node that knows no leader has "none" in the column LEADER.
 
-After the table, it exits with status 6 if a node in --addr does not respond or
-is not ready, as without a quorum. It exits with status 1 if nodes disagree
-about the cluster name, the members, the leader of a term or the digest of a
-revision.`,
+After the table, it exits with status 6 if a node in --addr does not respond
+or is not ready, as without a quorum. It exits with status 1 if nodes
+disagree about the cluster name, the members, the leader of a term or the
+digest of a revision.`,
 		Example: `  node status --addr 127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
   node status --json`,
 		Args: cli.Arguments(),
