@@ -197,6 +197,25 @@ func TestGoClientFollowsEveryChangeBetweenStreams(t *testing.T) {
 	}
 }
 
+// A consumer that asks for end-when-slow expects an error in place of a reset, so it may not look for one.
+func TestGoClientDoesNotResetAWatchThatEndsWhenSlow(t *testing.T) {
+	withRooms(t, func(t *testing.T, node *cluster.Node) {
+		api, n := web.Handler(node, web.Config{Authorize: readsAndWrites, MaxStreamAge: time.Second}), 0
+		nodes := agingClient(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			n++
+			mustApply(t, node, cluster.Put(tree.Path{"n"}, n))
+			api.ServeHTTP(w, r)
+		}))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for event, err := range nodes.Watch(ctx, tree.Path{"n"}, client.EveryChange(), client.Param("end-when-slow", "true")) {
+			if event.Reset || err != nil && !errors.Is(err, client.ErrForbidden) {
+				t.Fatalf("got %+v, %v", event, err)
+			}
+		}
+	})
+}
+
 func TestAgeDoesNotCutAnEventShort(t *testing.T) {
 	withRooms(t, func(t *testing.T, node *cluster.Node) {
 		feed := streamHandlers(node, time.Second, false, nil)["feed"]

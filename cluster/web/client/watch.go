@@ -177,7 +177,8 @@ func (c *connection) set(address string) {
 }
 
 // streamAfter is like stream, and continues at p. A node refuses to replay changes for a caller that may not read
-// the past. If the node has caused that gap itself, by ending a stream for its age, the watch continues with a reset.
+// the past. If the node has caused that gap itself, by ending a stream for its age, the watch continues with a reset,
+// unless it has asked with end-when-slow for an error in place of any reset.
 func (c *Client) streamAfter(ctx context.Context, base string, r request, p position, receive func(event) bool) error {
 	opened := false
 	pass := func(e event) bool {
@@ -185,7 +186,7 @@ func (c *Client) streamAfter(ctx context.Context, base string, r request, p posi
 		return receive(e)
 	}
 	err := c.stream(ctx, base, p.resume(r), pass)
-	if opened || !p.every || !p.aged || !errors.Is(err, ErrForbidden) {
+	if opened || !p.every || !p.aged || r.query.Has("end-when-slow") || !errors.Is(err, ErrForbidden) {
 		return err
 	}
 	r.query = maps.Clone(r.query)
