@@ -4,15 +4,10 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
-	"time"
 
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/internal/reread"
 )
-
-// emptyGrace is how long an empty file keeps the previous policy. A file is empty while a program overwrites it,
-// but also after its last caller was deleted.
-const emptyGrace = 10 * time.Second
 
 // File is a [Policy] that is reloaded from its file whenever the content changes, however the
 // file is replaced. A reload does not reset rate limits. It is safe for concurrent use.
@@ -29,8 +24,6 @@ type File struct {
 		// content is what was parsed last, and invalid is the error from that.
 		content string
 		invalid error
-		// emptySince is when content was first seen to be empty. It is zero unless that content keeps the previous policy.
-		emptySince time.Time
 		// failed is set once a failure has been reported, until the file is valid again.
 		failed bool
 	}
@@ -42,9 +35,8 @@ type File struct {
 //
 // If a later reload fails, the previous policy stays in effect and report is called
 // with the error. It is not called again until a reload has succeeded and another
-// one fails. Two errors are reported but do not keep the previous policy, because they
-// may be revocations: a caller without credentials loses its access, and so do all callers
-// 10 s after a request has first found the file empty.
+// one fails. A caller without credentials is reported too, but that reload succeeds,
+// because it may revoke the caller's only token.
 //
 // report runs inside [File.Authorize]; it must not be nil or call the File's methods.
 func OpenFile(path string, report func(error)) (*File, error) {
@@ -68,10 +60,6 @@ func (f *File) current() *Policy {
 		f.report(fmt.Errorf("reload failed, keeping the previous policy: %w", err))
 	}
 	f.mu.failed = err != nil
-	if !f.mu.emptySince.IsZero() && time.Since(f.mu.emptySince) >= emptyGrace {
-		f.mu.policy, f.mu.emptySince = new(Policy), time.Time{}
-		f.report(fmt.Errorf("policy %s has been empty for %v, so it has no callers", f.mu.source.Path, emptyGrace))
-	}
 	return f.mu.policy
 }
 
@@ -83,10 +71,6 @@ func (f *File) read() error {
 	}
 	if f.mu.policy == nil || content != f.mu.content {
 		f.mu.content, f.mu.invalid = content, f.load(content)
-		f.mu.emptySince = time.Time{}
-		if isEmpty([]byte(content)) {
-			f.mu.emptySince = time.Now()
-		}
 	}
 	return f.mu.invalid
 }

@@ -23,6 +23,7 @@ const sumPrefix = "sha256:"
 
 var (
 	errNoText        = errors.New("expected a non-empty string")
+	errEmpty         = errors.New("the policy is empty; to have no callers, write {} or a comment")
 	errNoCredentials = errors.New(`expected "token", "certificate" or both to identify the caller`)
 )
 
@@ -34,8 +35,8 @@ var rights = []web.Right{web.Read, web.Write, web.Declare, web.Admin, web.Metric
 
 // Parse parses a policy in the format shown in the package documentation: JSON if it
 // begins with a brace, and YAML otherwise. content is UTF-8, or UTF-16 with
-// a byte order mark. A text with only comments has no callers. A caller, a credential or a grant
-// without a value, as YAML has it when the value is commented out, permits nothing.
+// a byte order mark. A text with only comments has no callers, and an empty one is an error.
+// A caller, a credential or a grant without a value, as YAML has it when the value is commented out, permits nothing.
 //
 // Parse rejects unknown or duplicate fields, callers without credentials, and callers
 // that share a token or certificate name. An error gives the line and the field,
@@ -48,20 +49,18 @@ func Parse(content []byte) (*Policy, error) {
 	return p, err
 }
 
-// isEmpty reports whether content has only white space.
-func isEmpty(content []byte) bool {
-	text, err := textfile.Decode(content)
-	return err == nil && len(bytes.TrimSpace(text)) == 0
-}
-
 // parseFile is like Parse, but lets the extension of the file name select the format, and accepts callers
 // without credentials.
 func parseFile(name string, content []byte) (*Policy, error) {
 	text, err := textfile.Decode(content)
-	if err == nil && !isEmpty(text) && onlyComments.Match(text) {
+	switch {
+	case err != nil:
+		return nil, err
+	case len(bytes.TrimSpace(text)) == 0: // a program is overwriting the file, or has failed to
+		return nil, errEmpty
+	case onlyComments.Match(text):
 		return new(Policy), nil
-	}
-	if err == nil && yamljson.IsYAML(name, text) {
+	case yamljson.IsYAML(name, text):
 		text, err = yamljson.Convert(text, yamljson.AsText)
 		// A token file parses as one YAML string, which the error would quote.
 		if err == nil && bytes.HasPrefix(bytes.TrimSpace(text), []byte(`"`)) {

@@ -118,7 +118,7 @@ func TestUnknownCallersAreRejected(t *testing.T) {
 func TestParseRejectsWithTheLine(t *testing.T) {
 	sum := policy.SumOf("x").String()
 	for _, test := range []struct{ text, want string }{
-		{"", "line 1, column 1: unexpected EOF"},
+		{"", "the policy is empty"},
 		{"a:\n  certificate: 007\n  may:\n    u: read\n    v: raed\n", `line 5: "a": "may": "v": unknown permission`},
 		{"a:\n  token: " + token, `line 2: "a": "token": expected sha256:`},
 		{token, "line 1: expected an object"},

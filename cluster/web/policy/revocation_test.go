@@ -1,7 +1,6 @@
 package policy_test
 
 import (
-	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -89,29 +88,24 @@ func TestCommentingOutACallersOnlyCredentialRevokesAndIsReported(t *testing.T) {
 	}
 }
 
-func TestEmptyPolicyRevokesUnlessItIsBeingWritten(t *testing.T) {
+// A file stays empty if its writer fails, as on a full disk.
+func TestEmptyFileKeepsThePreviousPolicy(t *testing.T) {
 	for _, empty := range []string{"", "\n", "\ufeff \r\n"} {
 		synctest.Test(t, func(t *testing.T) {
 			r := openReloading(t, "policy.yaml")
-			for _, text := range []string{empty, readsApp, empty, readsApp[:20], readsApp, empty} {
-				r.write(text)
-				for range 9 {
-					if !r.mayRead("old") {
-						t.Fatalf("%q has revoked at once", text)
-					}
-					time.Sleep(time.Second)
-				}
-			}
-			time.Sleep(time.Second)
-			r.reports = nil
+			r.write(empty)
 			for range 2 {
-				if r.mayRead("old") || len(r.reports) != 1 {
-					t.Errorf("%q does not revoke, or reports %v", empty, r.reports)
+				if !r.mayRead("old") {
+					t.Errorf("%q has locked the caller out", empty)
 				}
+				time.Sleep(time.Hour)
 			}
-			r.write(readsApp)
-			if !r.mayRead("old") {
-				t.Error(errors.Join(r.reports...))
+			if len(r.reports) != 1 || !strings.Contains(r.reports[0].Error(), "write {}") {
+				t.Errorf("%q is reported as %v", empty, r.reports)
+			}
+			r.write("{}")
+			if r.mayRead("old") {
+				t.Error("{} does not revoke")
 			}
 		})
 	}
