@@ -11,7 +11,7 @@ import "example.com/gstate/tree"
 // type any stays whole. A struct with a JSON method has the keys that it declares, and those that it writes after it has read
 // the entry; declare a former name that the method only reads. A link in an entry is returned as it is, although
 // the condition follows links as in Find. [tree.Query.Select] narrows the query further, and keeps its filter and omissions.
-// It can name a key that a method adds only if the method writes it for ordinary values, and without objects inside.
+// It can name a key that a method adds only if the method writes a string, number or boolean there for ordinary values, or an array of those.
 // Conditions and the HTTP API get the query as JSON; see [tree.Query.MarshalJSON].
 //
 // Fields and values are checked against T, and a missing field has its zero value. The error matches [ErrInvalid] if

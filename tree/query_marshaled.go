@@ -22,9 +22,12 @@ type writtenKeys struct {
 	members map[string]*writtenKeys
 	// elements has the keys of all elements together, because a method may sort or filter them. It is nil if no value is an array.
 	elements *writtenKeys
+	// scalar is set if a value is a leaf other than null.
+	scalar bool
 }
 
 func (k *writtenKeys) add(v Value) {
+	k.scalar = k.scalar || v.Kind() != Null && v.Kind() != Array && v.Kind() != Object
 	for key, member := range v.Members() {
 		if k.members == nil {
 			k.members = map[string]*writtenKeys{}
@@ -46,7 +49,7 @@ func (k *writtenKeys) clone() *writtenKeys {
 	if k == nil {
 		return nil
 	}
-	cloned := &writtenKeys{make(map[string]*writtenKeys, len(k.members)), k.elements.clone()}
+	cloned := &writtenKeys{make(map[string]*writtenKeys, len(k.members)), k.elements.clone(), k.scalar}
 	for key, inner := range k.members {
 		cloned.members[key] = inner.clone()
 	}
@@ -92,6 +95,17 @@ func (k *writtenKeys) declaredBy(p *typePlan) bool {
 		}
 	}
 	return k.elements.declaredBy(p.declaredChild("0"))
+}
+
+// hasOnlyScalars reports whether k, which may be nil, is known to have no objects inside. Null and an empty array do not show that.
+func (k *writtenKeys) hasOnlyScalars() bool {
+	switch {
+	case k == nil || k.members != nil:
+		return false
+	case k.elements != nil:
+		return k.elements.hasOnlyScalars()
+	}
+	return k.scalar
 }
 
 // prune returns i with only the keys that p declares or k has. Either may be nil. It sets *omitted if there are others.
@@ -197,7 +211,7 @@ func (p *typePlan) roundTrip(stored Value) Value {
 func (s *shape) marshaledKey(key string) (inner *shape, read bool) {
 	declared, written := s.plan.memberPlan(key), s.plan.marshaledForm().keys.child(key)
 	if declared == nil {
-		return nil, written != nil && written.declaredBy(nil)
+		return nil, written.hasOnlyScalars()
 	}
 	inner = declared.typedShape()
 	return inner, inner != nil && inner.isMarshaled() || written.declaredBy(declared)

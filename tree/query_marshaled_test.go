@@ -153,3 +153,37 @@ func (g generatedMarshaled) MarshalJSON() ([]byte, error) {
 	}
 	return []byte(`{"b":{"a":1,"c":[{"a":1}]}}`), nil
 }
+
+// privateTeam writes fields that no sample can fill, so the samples do not show what they contain.
+type privateTeam struct {
+	form struct {
+		Name    string       `json:"name"`
+		Home    *typedPlace  `json:"home"`
+		Offices []typedPlace `json:"offices"`
+		Visited []typedPlace `json:"visited"`
+	}
+}
+
+func (p privateTeam) MarshalJSON() ([]byte, error) {
+	p.form.Visited = append([]typedPlace{}, p.form.Visited...)
+	return json.Marshal(p.form)
+}
+
+func (p *privateTeam) UnmarshalJSON(text []byte) error { return json.Unmarshal(text, &p.form) }
+
+func TestSelectAddsNothingInsideAKeyThatIsEmptyInSamples(t *testing.T) {
+	const place = `{"city":"c","door":"x"}`
+	tr := treeOf(t, `{"all":{"e":{"name":"a","home":`+place+`,"offices":[`+place+`],"visited":[`+place+`]}}}`)
+	query := mustQueryFor[privateTeam](t, Condition{})
+	checkResult(t, query, tr, `{"e":{"name":"a","home":{"city":"c"},"offices":[{"city":"c"}],"visited":[{"city":"c"}]}}`)
+	named, err := query.Select(Each(Fields("name")).Keyed())
+	must(t, err)
+	checkResult(t, named, tr, `{"e":{"name":"a"}}`)
+	for _, field := range []string{"home", "offices", "visited"} {
+		narrowed, err := query.Select(Each(Fields(field)).Keyed())
+		if !errors.Is(err, ErrInvalid) {
+			got, _ := narrowed.Result(tr).Value()
+			t.Errorf("%s: got %v and %v, want ErrInvalid", field, got, err)
+		}
+	}
+}
