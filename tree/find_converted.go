@@ -5,17 +5,19 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // A JSON method of a struct can store a time or a number as a text that sorts differently, such as "Thu, 01 Jan 2026".
 // This file finds such keys by marshaling samples in which one field ascends.
 
 // Ascending samples, in the form that decodes into a field. The dates have one time of day, and the times of day have
-// one date, because a method may store only one of the two parts. The numbers end where a padding to 4 digits still holds.
+// one date, because a method may store only one of the two parts. The dates have Unix times of one length.
+// The numbers end where a padding to 4 digits still holds.
 var (
 	ascendingDates = []string{
-		"2001-02-03", "2001-02-04", "2001-02-05", "2001-02-06", "2001-02-09", "2001-02-10", "2001-02-28",
-		"2001-03-01", "2001-04-02", "2001-09-11", "2001-10-12", "2001-12-31", "2002-01-01", "2010-01-07",
+		"2007-02-03", "2007-02-04", "2007-02-05", "2007-02-06", "2007-02-09", "2007-02-10", "2007-02-28",
+		"2007-03-01", "2007-04-02", "2007-09-11", "2007-10-12", "2007-12-31", "2008-01-01", "2010-01-07",
 	}
 	ascendingTimesOfDay = []string{"00:30:00", "01:09:09", "01:09:10", "01:10:00", "09:00:00", "10:00:00", "12:00:00", "13:00:00", "23:00:00"}
 	ascendingNumbers    = []int64{0, 1, 2, 3, 4, 9, 10, 90, 100, 900, 1000}
@@ -130,6 +132,18 @@ func (k *keyTexts) showsValue(samples int) bool {
 	return 2*len(slices.Compact(slices.Sorted(slices.Values(k.texts)))) > samples
 }
 
+// isISODate reports whether the first text is an ISO month, week or day. If a method builds that from integers, the later
+// samples exceed their range, as month 100 does.
+func (k *keyTexts) isISODate() bool {
+	layout := strings.Map(func(r rune) rune {
+		if unicode.IsDigit(r) {
+			return '0'
+		}
+		return r
+	}, k.texts[0])
+	return layout == "0000-00" || layout == "0000-W00" || layout == "0000-00-00"
+}
+
 // samples returns the series with which to test f in the struct p.
 func (f orderedField) samples(p *typePlan) [][]Value {
 	dates := samplesOf(ascendingDates, func(date string) Value { return StringValue(date + "T12:00:00Z") })
@@ -170,7 +184,8 @@ func (m *marshaledForm) findMisordered(p *typePlan) map[string]reflect.Type {
 				for path, k := range stored {
 					combined := alone[path] != nil && amongOthers[path] != nil && !slices.Equal(alone[path].texts, amongOthers[path].texts)
 					isField := slices.Contains(f.names, foldName(k.key)) || !combined && k.showsValue(len(samples))
-					if isField && !k.ascends() {
+					sorts := k.ascends() || f.plan.isNumeric() && k.isISODate()
+					if isField && !sorts {
 						misordered[path] = f.plan.typ
 					}
 				}

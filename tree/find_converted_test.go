@@ -92,3 +92,33 @@ func TestFindRefusesTheOrderOfATextThatSortsUnlikeItsField(t *testing.T) {
 		}
 	}
 }
+
+// period writes ISO dates from integers, and a Unix time as a text.
+type period struct {
+	Year      int
+	Month     time.Month
+	Week, Day int `json:"-"`
+	Closed    time.Time
+}
+
+func (p period) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]string{
+		"month": fmt.Sprintf("%04d-%02d", p.Year, p.Month), "day": fmt.Sprintf("%04d-%02d-%02d", p.Year, p.Month, p.Day),
+		"week": fmt.Sprintf("%04d-W%02d", p.Year, p.Week), "closed": strconv.FormatInt(p.Closed.Unix(), 10),
+	})
+}
+
+func TestFindSortsByAnISODateOrAUnixTimeInAText(t *testing.T) {
+	record := func(n int) period {
+		return period{2026, time.Month(n), n, n, time.Date(2026, 1, n, 0, 0, 0, 0, time.UTC)}
+	}
+	v, err := ValueOf(map[string]period{"c": record(2), "a": record(9), "b": record(10)})
+	must(t, err)
+	tr := treeOf(t, `{"hooks":`+v.String()+`}`)
+	for _, field := range []string{"month", "day", "week", "closed"} {
+		got := pagedKeys[period](t, tr, Search{OrderBy: field})
+		if got != "cab" {
+			t.Errorf("order by %s: got %q, want cab", field, got)
+		}
+	}
+}
