@@ -40,20 +40,29 @@ func (e Event) differing() (current, previous *tree.Result) {
 // restrict hides the entries in e that f rejects.
 func (f *entryFilter) restrict(e *Event) {
 	e.filter = f
-	if e.before == nil || len(e.Expelled) == 0 {
-		e.Expelled = nil
+	all := e.Expelled
+	e.Expelled = nil
+	if e.before == nil || len(all) == 0 {
 		return
 	}
-	e.Expelled = f.ownExpelled(e.Expelled, e.before.Item(), e.result.Item())
+	e.Expelled = f.ownExpelled(all, e.before.Item(), e.result.Item())
+	e.Reasons &^= reasonsOf(all) &^ reasonsOf(e.Expelled)
 }
 
-// ownExpelled returns the deletions at, above or inside an entry that f selects in old, and that differs in now.
+func reasonsOf(expelled []Expelled) (reasons Reasons) {
+	for _, gone := range expelled {
+		reasons = reasons.With(gone.Reason)
+	}
+	return reasons
+}
+
+// ownExpelled returns the deletions at, above or inside an entry that differs in old and now, and that f selects in either.
 // old and now are the items at the root of the entries. It does not modify expelled.
 func (f *entryFilter) ownExpelled(expelled []Expelled, old, now tree.Item) []Expelled {
 	own, depth := map[string]bool{}, 0 // own has the paths of those entries and of their ancestors
 	for child := range f.entries.Diff(old, now) {
-		was, _ := child.Items()
-		if !f.shows(was) {
+		was, is := child.Items()
+		if !f.shows(was) && !f.shows(is) {
 			continue
 		}
 		path, _ := f.entries.Path(child.Key)

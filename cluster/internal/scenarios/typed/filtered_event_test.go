@@ -118,3 +118,35 @@ func TestAFilteredEventShowsNoOtherEntry(t *testing.T) {
 		})
 	}
 }
+
+func TestAFilteredEventHasTheAutomaticDeletionsOfItsOwnEntries(t *testing.T) {
+	type job struct {
+		Tenant string `json:"tenant"`
+		Worker string `json:"worker,omitempty"`
+	}
+	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+		node := v.Node(v.Leader())
+		jobs := cluster.NewMap[job](node, tree.Path{"jobs"})
+		claim := cluster.NewRef[string](node, tree.Path{"jobs", "claimed", "worker"}).WithTTL(time.Minute)
+		scenarios.MustApply(t, node, slices.Concat(jobs.Ref("claimed").PutOps(job{Tenant: "mine"}), claim.PutOps("w"),
+			jobs.Ref("other").WithTTL(time.Second).PutOps(job{Tenant: "foreign"}))...)
+		unclaimed := tree.And(tree.Field("tenant").Equals("mine"), tree.Field("worker").Missing())
+		next, stop := iter.Pull2(jobs.WatchWhere(t.Context(), unclaimed))
+		defer stop()
+		next()
+
+		time.Sleep(10 * time.Second)
+		scenarios.MustApply(t, node, jobs.Ref("new").PutOps(job{Tenant: "mine"})...)
+		time.Sleep(time.Second)
+		event, err, _ := next()
+		if err != nil || len(event.Changes) != 1 || event.Reasons == 0 || event.Reasons.Has(cluster.ReasonLease) {
+			t.Errorf("after another entry has expired: changes %v, reasons %v, error %v", event.Changes, event.Reasons, err)
+		}
+
+		time.Sleep(time.Minute)
+		event, err, _ = next()
+		if err != nil || len(event.Changes) != 1 || len(event.Expelled) != 1 || !event.Reasons.Has(cluster.ReasonLease) {
+			t.Errorf("after the claim has expired: changes %v, expelled %v, reasons %v, error %v", event.Changes, event.Expelled, event.Reasons, err)
+		}
+	})
+}
