@@ -9,11 +9,11 @@ import (
 )
 
 // A value that overwrites a record would also remove the recipes inside it. From KeepLevel on, an operation that stores
-// a value is refused if that value omits a sequence, or the tasks of a queue, strictly below the operation's path.
+// a value is refused if that value omits or lowers a sequence, or omits a task of a queue, strictly below the operation's path.
 // Operation.Keeps selects another outcome.
 
 // Keep says what an [OpPut] or an [OpReplace] does with stored items that its value omits. With 0, it deletes them, but
-// fails instead of deleting a sequence or the tasks of a queue. Any other value requires [KeepLevel].
+// fails instead of deleting or lowering a sequence, or deleting a task. Any other value requires [KeepLevel].
 //
 // It is exported for gstate's own packages.
 type Keep uint8
@@ -141,7 +141,7 @@ func (s *omissionSearch) visit(path tree.Path, node, item tree.Item, value tree.
 func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item, value tree.Value, merged bool) error {
 	switch {
 	case class == ClassSequence && item.IsLeaf() && item.Value().IsNumber():
-		if value.IsNumber() && (s.operation.Keeps != KeepRecipes || tree.CompareNumbers(value, item.Value()) >= 0) || s.keep(path) {
+		if value.IsNumber() && tree.CompareNumbers(value, item.Value()) >= 0 || s.keep(path) {
 			return s.draft.cost.spend(pathCost(path))
 		}
 		return errRecipeInUse
@@ -153,32 +153,49 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 	return s.checkTasks(item, value, merged)
 }
 
-// checkTasks returns errRecipeInUse if value omits a child of queue that may hold tasks. The state machine does not know
-// the keys of a queue, so that is any collection of records. A pause and flat data beside the tasks do not count.
+// checkTasks returns errRecipeInUse if value omits a task of queue.
 func (s *omissionSearch) checkTasks(queue tree.Item, value tree.Value, merged bool) error {
-	loses := func(child tree.Item, member tree.Value) bool {
-		return child.Count() > child.Len() && member.Kind() != tree.Object && member.Kind() != tree.Array
-	}
 	if merged {
 		for key, member := range value.Members() {
+			if member.Kind() == tree.Object {
+				continue // it is merged too
+			}
 			child, _ := queue.Child(key)
-			if loses(child, member) {
-				return errRecipeInUse
+			err := s.checkRecords(child, member)
+			if err != nil {
+				return err
 			}
 		}
 		return nil
 	}
-	err := s.draft.cost.spend(int64(queue.Len()) * lookupCost)
-	if err != nil {
-		return err
-	}
 	for key, child := range queue.Children() {
 		member, _ := value.Get(key)
-		if loses(child, member) {
-			return errRecipeInUse
+		err := s.checkRecords(child, member)
+		if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// checkRecords returns errRecipeInUse if value omits a descendant of item that has children. The state machine does not know
+// the keys of a queue, so it takes all of those for tasks. A pause and flat data beside the tasks do not count.
+func (s *omissionSearch) checkRecords(item tree.Item, value tree.Value) error {
+	err := s.draft.cost.spend(lookupCost)
+	if err != nil || item.Count() == item.Len() {
+		return err
+	}
+	for key, child := range item.Children() {
+		member, _ := value.Get(key)
+		if child.Len() > 0 && member.Kind() != tree.Object && member.Kind() != tree.Array {
+			return errRecipeInUse
+		}
+		err = s.checkRecords(child, member)
+		if err != nil {
+			break
+		}
+	}
+	return err
 }
 
 // keep adds the recipe at path to the kept items, and reports false if KeepRecipes does not apply to it.

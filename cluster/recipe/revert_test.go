@@ -18,7 +18,7 @@ func TestRevertAfterAGeneratorWasLostRepeatsNoID(t *testing.T) {
 	app, at := tree.Path{"app"}, tree.Path{"app", "ids"}
 	for name, mistake := range map[string][]cluster.Op{
 		"removed": {cluster.Remove(at)}, "parent removed": {cluster.Remove(app)}, "parent is a leaf": {cluster.Remove(at), cluster.Set(app, nil)},
-		"lowered": {cluster.Put(app, map[string]int{"ids": 1})}, "cleared": {cluster.Set(at, nil)},
+		"lowered": {cluster.Put(at, 1)}, "cleared": {cluster.Set(at, nil)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {

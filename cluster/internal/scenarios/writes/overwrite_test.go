@@ -165,3 +165,22 @@ func TestTypedPutWorksThroughoutAnUpgrade(t *testing.T) {
 		r.expect("new Name ids queues")
 	})
 }
+
+func TestPutOfAnOutdatedCopyLosesNoTaskAndRepeatsNoID(t *testing.T) {
+	for name, meanwhile := range map[string]func(r busyRecord){
+		"an ID":  func(r busyRecord) { r.nextID() },
+		"a task": func(r busyRecord) { scenarios.Must(r.queue().Put(r.ctx, "later")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBusyRecord(t, func(r busyRecord) {
+				copied, _ := r.node.Tree().Get(r.Path())
+				scenarios.Must(r.node.Put(r.ctx, r.Path(), copied.Value()))
+				meanwhile(r)
+				_, err := r.node.Put(r.ctx, r.Path(), copied.Value())
+				mustBeWrongKind(r.t, "the outdated copy", err)
+				scenarios.Must(r.Update(r.ctx, func(organization) (organization, error) { return organization{"new"}, nil }))
+				r.expect("new Former Name ids queues")
+			})
+		})
+	}
+}
