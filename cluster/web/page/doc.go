@@ -12,8 +12,8 @@
 // without authentication. The UI contacts no other host. It reads all data through
 // the API, so [web.Config.Authorize] decides what a user sees. If the API requires
 // a token, the UI prompts for one. When the API refuses that token, the UI removes
-// all data from the page before it prompts again. A draft returns if the new token
-// may read its item.
+// all data from the page before it prompts again, and does not repeat a refused
+// write. A draft returns if the new token may read its item.
 //
 // Below an [http.StripPrefix], open the UI with a trailing slash: /prefix/.
 //

@@ -147,3 +147,25 @@ func TestNoDataStaysAfterAChangeOfToken(t *testing.T) {
 	v.push("header", "Recipes")
 	v.see("#recipe", "secret-task")
 }
+
+// The next token may be another user's, who has not asked for the write.
+func TestRefusedWriteIsNotRepeatedWithTheNextToken(t *testing.T) {
+	node := embedWith(t, map[string]any{"n": 1})
+	v := openWindow(t, openBrowser(t), serve(t, node, web.Config{Authorize: func(r *http.Request) (web.Rights, error) {
+		if strings.HasSuffix(r.URL.Path, "/transaction") && r.Header.Get("Authorization") != "Bearer next" {
+			return nil, web.ErrUnauthenticated
+		}
+		return func(web.Right, tree.Path) bool { return true }, nil
+	}}, page.Config{Edit: true})+"#path=n")
+	v.expand("edit")
+	v.enter("edit", "2")
+	v.push(".edit", "Save")
+	v.see("#token")
+	v.fill("#token input", "next\n")
+	v.await(`/Saved|Nothing was written/.test(document.querySelector('.edit .outcome')?.textContent)`)
+	wantStored(t, node, "1", "n")
+
+	v.push(".edit", "Save") // the draft has returned
+	v.see(".edit .outcome", "Saved")
+	wantStored(t, node, "2", "n")
+}

@@ -62,9 +62,12 @@ async function ask(url, options = {}) {
   const problem = new Problem(await response.json().catch(() => ({ detail: `${response.status} ${response.statusText}` })), response.status);
   if (response.status === 401 && !noAuthorizeText.test(problem.message)) {
     if (token === sent) askToken(problem.message); // otherwise the user has just entered another
-    if (!options.detached) signal.throwIfAborted(); // each view reads again from its start, and only a write waits for the new token
-  } else if (problem.retryAfter) await obeyLimit(problem.retryAfter);
-  else throw problem;
+    // The next token may be another user's, so nothing is repeated with it. A view reads again from its start, and a write fails.
+    signal.throwIfAborted();
+    throw problem;
+  }
+  if (!problem.retryAfter) throw problem;
+  await obeyLimit(problem.retryAfter);
   return ask(url, options);
 }
 
