@@ -79,3 +79,21 @@ func TestDoubleClickActsOnce(t *testing.T) {
 	v.awaitCount("#watched li", 1)
 	v.said.check(t)
 }
+
+func TestSlowRevertDoesNotBlockThatOfAnotherItem(t *testing.T) {
+	node := embedWith(t, map[string]any{"slow": 1, "n": 1})
+	must(node.Set(t.Context(), tree.Path{"n"}, 2))
+	v := openWindow(t, openBrowser(t), serveWritable(t, node)+"#path=slow")
+	v.run(`{
+		const real = fetch;
+		window.fetch = (url, options) => (url.includes('revert?path=slow') ? new Promise(() => {}) : real(url, options));
+		window.confirm = () => true;
+	}`)
+	v.openHistory()
+	v.push(".history", "Revert")
+	v.jump("n")
+	v.awaitCount(".history li", 2)
+	v.push(".history", "Revert")
+	v.see(historyOutcome, "Reverted")
+	wantStored(t, node, "1", "n")
+}

@@ -26,7 +26,8 @@ export class History {
   #forbidden = false;
   /** listed is the text of the path whose changes are in entries. */
   #listed;
-  #reverting = false;
+  /** reverting has the text of each path whose revert is in progress. */
+  #reverting = new Set();
 
   /** With edit, each change has a button that reverts the item to what it was before. */
   constructor(edit) {
@@ -104,11 +105,12 @@ export class History {
     write(this.note, `${whole}This node retains changes since revision ${oldest}.` + (changes.length ? '' : empty));
   }
 
-  /** revertOnce is like revert, but does nothing while another revert is in progress. */
+  /** revertOnce is like revert, but does nothing while another revert of the path is in progress. */
   async #revertOnce(path, rev) {
-    if (this.#reverting) return;
-    this.#reverting = true;
-    await this.#revert(path, rev).finally(() => { this.#reverting = false; });
+    const text = pathText(path);
+    if (this.#reverting.has(text)) return;
+    this.#reverting.add(text);
+    await this.#revert(path, rev).finally(() => this.#reverting.delete(text));
   }
 
   /** revert shows what reverting the item to a revision would change, and asks. */
