@@ -58,7 +58,7 @@ const (
 const onTime = 5 * time.Second
 
 // Schedule calls a function at scheduled times, each on one of the instances that call
-// [Schedule.Run]. Scheduled times fire in order, and firings do not overlap. Between firings, a
+// [Schedule.Run]. Firings do not overlap, and with correct clocks the times fire in order. Between firings, a
 // schedule holds no lease and causes no writes, unless its instances have different timetables.
 // It is safe for concurrent use.
 //
@@ -66,10 +66,11 @@ const onTime = 5 * time.Second
 // remove that item. A damaged status is reported to [ScheduleConfig.Failed] and replaced. If its field "since" is
 // lost, the schedule restarts from the current time.
 //
-// If an instance's clock jumps ahead, that instance fires later times early. The times that it has skipped still fire,
-// out of order, when the clock of any instance reaches them, unless the jump was about a minute or less. No time fires twice.
-// So under [RunAll], which skips none, nothing fires until the true time has caught up, and Failed reports that. The same
-// applies to a schedule whose first Run has such a clock. Remove the status to resume at once.
+// If an instance's clock jumps ahead, that instance fires later times early, and they do not fire again. If the jump was
+// more than about a minute, the times that it has skipped still fire when the clock of another instance, or the corrected one,
+// reaches them. For the same reason, a clock that is over a minute behind can fire times that were skipped after an outage or a pause.
+// [RunAll] skips no time, so after such a jump nothing fires until the true time has caught up, and Failed reports that. The same
+// applies if the clock was ahead at a schedule's first Run. Remove the status to resume at once.
 //
 // While instances run with different timetables, [ScheduleStatus.Next] can change twice per TTL. For a schedule
 // that only [Schedule.RunNow] fires, let the timetable return a time in the year 9999.

@@ -42,7 +42,7 @@ func (j *jumpingClock) runAt(start time.Duration) (fired []time.Duration) {
 				<-ctx.Done()
 				return ctx.Err()
 			}
-			if time.Now().Before(f.Time()) {
+			if f.Attempt() == 1 && time.Now().Before(f.Time()) {
 				t.Errorf("%v has fired at %v", f.Time(), time.Now())
 			}
 			fired = append(fired, f.Time().Sub(zero))
@@ -87,14 +87,14 @@ func TestScheduleResumesAfterAClockThatWasAheadIsCorrected(t *testing.T) {
 	}
 }
 
-func TestFiringThatBeganTooEarlyDoesNotSilenceTheSchedule(t *testing.T) {
+func TestFiringThatBeganTooEarlyIsRepeatedBeforeTheScheduleResumes(t *testing.T) {
 	j := &jumpingClock{t: t}
 	j.expect(0, 10, 20, 30)
 	j.interrupt = true
 	j.expect(time.Hour)
 	j.interrupt = false
-	j.expect(time.Minute, 10, 20, 30)
-	j.expect(time.Hour-20*time.Second, 10, 20, 30)
+	j.expect(time.Minute, 59*60, 10, 20, 30)
+	j.expect(time.Hour-20*time.Second, 10, 30)
 }
 
 func TestSlightlySlowClockFiresNoSkippedTime(t *testing.T) {

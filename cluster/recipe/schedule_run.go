@@ -60,6 +60,9 @@ func (r *scheduleRun) step(ctx context.Context) error {
 	manual := requested || !record.Manual.Time.IsZero()
 	moved, elsewhere := record.movedTo(now)
 	if elsewhere && !manual {
+		if record.Attempts > 0 && !paused { // the move would forget the unfinished firing, which has begun early anyway
+			return r.start(ctx, state, record, false, now)
+		}
 		return r.stepIn(ctx, state, moved, paused, now)
 	}
 	due := !manual && !paused && r.applyMissed(&record, &times, now)

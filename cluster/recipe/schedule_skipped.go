@@ -31,13 +31,8 @@ func compareEnds(a, b period) int {
 	return a.Before.Compare(b.Before)
 }
 
-// current returns the period in which the record's times fire. An unfinished firing still belongs to it.
-func (r scheduleRecord) current() period {
-	if r.Attempts > 0 {
-		return period{r.Next.Add(-1), r.Until}
-	}
-	return period{r.Since, r.Until}
-}
+// current returns the period in which the record's times fire.
+func (r scheduleRecord) current() period { return period{r.Since, r.Until} }
 
 // remember adds p to the record's periods. If they are too many, it drops the shortest of the others, but not the last.
 func (r *scheduleRecord) remember(p period) {
@@ -50,7 +45,8 @@ func (r *scheduleRecord) remember(p period) {
 	slices.SortStableFunc(r.Unfired, compareEnds)
 }
 
-// forgetPast drops the periods that have passed even if all of them are due to jumps of the clock that shows now.
+// forgetPast drops the periods that have passed for a correct clock too. If this clock has skipped periods by jumping, it
+// is ahead by at most their total length.
 func (r *scheduleRecord) forgetPast(now time.Time) {
 	earliest := now
 	for _, p := range r.Unfired {
@@ -62,14 +58,14 @@ func (r *scheduleRecord) forgetPast(now time.Time) {
 }
 
 // movedTo returns the record with the period of a clock that shows now as the current one. ok is false if it
-// is the current one already. The result has no Next.
+// is the current one already. The result has no Next and no unfinished scheduled firing.
 func (r scheduleRecord) movedTo(now time.Time) (moved scheduleRecord, ok bool) {
 	current := r.current()
 	i := slices.IndexFunc(r.Unfired, func(p period) bool {
 		if compareEnds(p, current) < 0 {
 			return p.endsAfter(now.Add(toleratedSkew)) // after an outage, a clock that is a little slow must not go back
 		}
-		return !current.endsAfter(now) && p.endsAfter(now) && r.Attempts == 0
+		return !current.endsAfter(now) && p.endsAfter(now)
 	})
 	if i < 0 {
 		return r, false
