@@ -59,6 +59,9 @@ type firing struct {
 
 func (f *firing) fails() bool { return f.at.UnixMilli()/firingInterval.Milliseconds()%5 == 0 }
 
+// isFinishedBy reports whether f's time must be finished once last has started, which is f or a later firing.
+func (f *firing) isFinishedBy(last *firing) bool { return f.committed || !f.at.Equal(last.at) }
+
 func (f *firing) mark(id scheduleID) tree.Path {
 	return tree.Path{"fired", id.String(), fmt.Sprint(f.at.UnixMilli())}
 }
@@ -137,11 +140,12 @@ func (s *Schedules) start(c *world.Client, id scheduleID, f recipe.Firing) *firi
 	if len(earlier) == 0 {
 		return next
 	}
-	repeated := slices.ContainsFunc(earlier, func(f *firing) bool { return f.at.Equal(next.at) && f.committed })
-	switch last := earlier[len(earlier)-1]; {
+	last := earlier[len(earlier)-1]
+	repeated := slices.ContainsFunc(earlier, func(f *firing) bool { return f.at.Equal(next.at) && f.isFinishedBy(last) })
+	switch {
 	case repeated:
-		c.Violate(firesInOrder, "%v started %v, although that time has committed", id, next)
-	case id.missed == recipe.RunLatest && last.at.Sub(next.at) > time.Minute:
+		c.Violate(firesInOrder, "%v started %v after %v, although that time has finished", id, next, last)
+	case id.missed == recipe.RunLatest && !c.HasTrueClocks() && last.at.Sub(next.at) > time.Minute:
 		// A clock that was ahead has skipped this time.
 	case next.at.Before(last.at), next.at.Equal(last.at) && next.attempt <= last.attempt:
 		c.Violate(firesInOrder, "%v started %v after %v; want a later one", id, next, last)
@@ -245,7 +249,7 @@ func (s *Schedules) Check() (findings []string, done int) {
 	for id, firings := range s.firings.of {
 		for _, f := range firings {
 			mark, _ := s.End.Get(f.mark(id))
-			finished := f.committed || !f.fails() && f.at.Before(firings[len(firings)-1].at)
+			finished := !f.fails() && f.isFinishedBy(firings[len(firings)-1])
 			if made := mark.Value().Int(); made > 1 || finished && made == 0 {
 				findings = append(findings, world.Violation(firesOnce, "%v of %v was committed %d times; want once", f, id, made))
 			}
