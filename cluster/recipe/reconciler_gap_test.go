@@ -157,3 +157,28 @@ func TestReconcilerReportsDeletionsThatTheHistoryLacks(t *testing.T) {
 		})
 	}
 }
+
+func TestTakeoverInAQuietClusterReportsNoGap(t *testing.T) {
+	onMembers(t, 1, func(t *testing.T, c *testCluster) {
+		s := &gapScenario{t: t, c: c}
+		stop := s.start("a")
+		putApps(t, c.Node("a"), 6)
+		c.Advance(5 * time.Minute) // all changes expire
+		_ = stop()
+		restartAll(t, c)
+		s.start("a")
+		s.seen.want(t)
+	}, shortHistory, func(cfg *cluster.Config) { cfg.HistoryAge = 2 * time.Minute })
+}
+
+func TestReconcilerStartsAtAFullQuota(t *testing.T) {
+	onMembers(t, 1, func(t *testing.T, c *testCluster) {
+		s := &gapScenario{t: t, c: c}
+		putApps(t, c.Node("a"), 1)
+		s.apply(cluster.Put(tree.Path{"controllers", "other"}, 1), cluster.SetQuota(tree.Path{"controllers"}, cluster.Quota{Items: 2}))
+		s.start("a")
+		s.delete(0)
+		c.Advance(time.Second)
+		s.seen.want(t, appKey(0))
+	})
+}
