@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -25,6 +26,9 @@ var secretPath = tree.Path{"users", "7"}
 func onStorelessNodes(t *testing.T, test func(t *testing.T, c *clustertest.Cluster, nodes []*cluster.Node)) {
 	for name, noHistory := range map[string]bool{"history": false, "no history": true} {
 		t.Run(name, func(t *testing.T) {
+			if noHistory {
+				tier.Slow(t) // each case needs an hour of virtual time
+			}
 			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 				test(t, c, []*cluster.Node{c.Node("a"), c.Node(c.AddMirror())})
 			}, func(cfg *cluster.Config) {
