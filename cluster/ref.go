@@ -152,7 +152,8 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 //
 // If T is a struct, Put keeps the queues and ID generators of package recipe inside the item, and does not lower a
 // generator's number. It fails with [ErrWrongKind] instead if value removes a map entry, or clears a field, that contains
-// a generator or tasks, or if T is no struct and value omits those. Below feature level 10, Put deletes them.
+// a generator or tasks, or if T is no struct and value omits those. A value that carries a copy of a queue, as in a
+// [tree.Unknown], writes that copy, and fails if the copy lacks a task. Below feature level 10, Put deletes queues and generators.
 func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
 	return r.item.store(ctx, fsm.OpPut, reflect.TypeFor[T](), value, conditions)
 }

@@ -25,8 +25,10 @@ const (
 	chunkMemory, displacedFixedMemory = 2 << 10, 384 << 10
 	// The budget of the hashes is budgetPerCapacity times Key.Capacity, within these bounds. The upper one holds a million
 	// hashes. It is more than a small node has for all its work, and the lower one is a third of what the smallest has.
-	minDisplacedMemory, maxDisplacedMemory, budgetPerCapacity = 1 << 20, 16 << 20, 4
-	maxChunks                                                 = (maxDisplacedMemory - displacedFixedMemory) / chunkMemory
+	budgetPerCapacity  = 4
+	minDisplacedMemory = 1 << 20
+	maxDisplacedMemory = 16 << 20
+	maxChunks          = (maxDisplacedMemory - displacedFixedMemory) / chunkMemory
 	// dropDivisor is the part of a full list that is dropped at once, because each drop visits the whole index.
 	dropDivisor = 128
 )

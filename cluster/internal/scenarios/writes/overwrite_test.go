@@ -184,3 +184,18 @@ func TestPutOfAnOutdatedCopyLosesNoTaskAndRepeatsNoID(t *testing.T) {
 		})
 	}
 }
+
+func TestTypedPutOfACarriedCopyLosesNoTask(t *testing.T) {
+	type carrier struct {
+		Name  string
+		Extra map[string]any `json:",embed"`
+	}
+	withBusyRecord(t, func(r busyRecord) {
+		ref := cluster.NewRef[carrier](r.node, r.Path())
+		copied := scenarios.Must(ref.Get()).Value
+		scenarios.Must(r.queue().Put(r.ctx, "later"))
+		_, err := ref.Put(r.ctx, copied)
+		mustBeWrongKind(r.t, "the outdated copy", err)
+		r.expect("old Former Name ids queues")
+	})
+}
