@@ -47,8 +47,8 @@ type MapChange[T any] struct {
 //
 // With [Since], the events up to the one with Synced set list every entry that has changed since that revision.
 // An entry that has changed back, or was put and deleted again, therefore causes an earlier event with the state in
-// between. That corrects a list whose pages were read at different revisions. It covers the revisions that this node
-// has when the watch starts, so if the pages come from a node that may be ahead, call [Node.Read] first.
+// between. That corrects a list whose pages were read at different revisions. If they come from a node that is ahead
+// of this one, the remaining corrections follow the Synced event, as this node catches up.
 //
 // An entry that cannot be decoded as a T is treated as absent. The iterator first
 // yields an error that matches [ErrWrongKind] and names the entry, together with
@@ -156,7 +156,6 @@ type entryIteration struct {
 	// filter is the compiled form of where, from the first event on.
 	filter *entryFilter
 	quiet  quietEvents
-	undone undoDetector
 }
 
 // partial reports whether the subtree can have more than the watched entries.
@@ -178,14 +177,11 @@ func (w *entryIteration) run(ctx context.Context, options []WatchOption, events 
 	for _, option := range options {
 		option(&w.quiet.options)
 	}
-	if w.quiet.options.resume {
-		undoes := func(before, after tree.Item) bool { return w.undoes(events, before, after) }
-		options = append(slices.Clip(options), func(o *watchOptions) { o.undoes = undoes })
+	if w.quiet.options.resume && !w.quiet.options.every {
+		newTest := func() undoTest { return w.newUndoTest(events) }
+		options = append(slices.Clip(options), func(o *watchOptions) { o.newUndoTest = newTest })
 	}
 	for event, err := range w.node.Watch(ctx, tree.Subtree(w.entries.Root()), options...) {
-		if event.Synced {
-			w.undone = undoDetector{} // it holds past items
-		}
 		whole := event.Reset || event.before == nil
 		var listed bool
 		var failures []error

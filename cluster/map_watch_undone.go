@@ -15,8 +15,13 @@ type undoDetector struct {
 	shown map[string]bool
 }
 
-// undoes is watchOptions.undoes.
-func (w *entryIteration) undoes(events entryEvents, before, after tree.Item) bool {
+// newUndoTest is watchOptions.newUndoTest.
+func (w *entryIteration) newUndoTest(events entryEvents) undoTest {
+	var detector undoDetector
+	return func(before, after tree.Item) bool { return w.undoes(&detector, events, before, after) }
+}
+
+func (w *entryIteration) undoes(detector *undoDetector, events entryEvents, before, after tree.Item) bool {
 	if w.isMap {
 		before, after = objectOnly(before), objectOnly(after)
 	}
@@ -34,7 +39,7 @@ func (w *entryIteration) undoes(events entryEvents, before, after tree.Item) boo
 			changes = append(changes, entryChange{child.Key, was, is})
 		}
 	}
-	return w.undone.add(changes)
+	return detector.add(changes)
 }
 
 // entryChange is a change of one entry. An item that is missing, or that the filter rejects, is the zero Item.

@@ -152,9 +152,10 @@ type watchOptions struct {
 	pastGuard          func(reads []tree.Path) error
 	// entries is the route of a typed watch's filter, or nil.
 	entries *tree.Route
-	// undoes, if not nil, gets the subtree around each change that a coalescing watch has missed since the revision of
-	// Since. It reports whether an event must precede that change.
-	undoes func(before, after tree.Item) bool
+	// newUndoTest is set for a typed watch with Since that coalesces changes.
+	newUndoTest func() undoTest
+	// read is Node.Read, which a test without Raft replaces.
+	read func(*Node, context.Context) (*tree.Tree, error)
 	// milestones requests further progress events, and may be nil.
 	milestones *nodehook.Milestones
 }
@@ -259,6 +260,7 @@ func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOpti
 	return func(yield func(Event, error) bool) {
 		w := &watchLoop{node: n, query: query, yield: yield, metered: n.load.Open(ctx, query.Path())}
 		defer n.load.Close(w.metered)
+		w.options.read = (*Node).Read
 		for _, option := range options {
 			option(&w.options)
 		}

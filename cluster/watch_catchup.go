@@ -44,10 +44,7 @@ func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, curren
 		return err
 	}
 	if w.lastSent = watch.NewLastResult(replayer.Result()); !w.options.every {
-		if err := replayer.Skip(ctx, latest.Load(), current); err != nil {
-			return err
-		}
-		err = w.replayUndone(ctx, replayer, latest, revision)
+		err = w.skip(ctx, replayer, latest, current, 0)
 		if errors.Is(err, ErrCompacted) {
 			return replayer.Await(func() error { return w.reset(synced, err) })
 		} else if err != nil {
@@ -65,23 +62,6 @@ func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, curren
 	return w.emit(synced, latest, revision)
 }
 
-// replayUndone yields the events that watchOptions.undoes requests on the way to latest, the result at revision.
-func (w *watchLoop) replayUndone(ctx context.Context, replayer *watch.Replayer, latest *watch.LastResult, revision uint64) error {
-	if w.options.undoes == nil {
-		return nil
-	}
-	goal := watch.Goal{Query: w.query, Revision: revision, Result: latest.Load(), Coalesced: true}
-	previous := replayer.Result()
-	return replayer.Replay(ctx, goal, func(step watch.Step) error {
-		last := previous
-		previous = step.Result
-		if !w.options.undoes(last.Item(), step.Result.Item()) {
-			return nil
-		}
-		return w.emit(Event{}, watch.NewLastResult(last), step.Revision-1)
-	})
-}
-
 // authorizePast calls the GuardHistory callback for what result reads.
 func (w *watchLoop) authorizePast(result *tree.Result) error {
 	if w.options.pastGuard == nil {
@@ -92,6 +72,7 @@ func (w *watchLoop) authorizePast(result *tree.Result) error {
 
 // resumeWithoutPast is resume for a consumer that may not see the history.
 func (w *watchLoop) resumeWithoutPast(latest *watch.LastResult, current *tree.Tree, refusal error) error {
+	w.options.newUndoTest = nil
 	switch {
 	case watch.UnchangedSince(current, latest.Load().Reads(), w.options.since):
 		w.lastSent = latest
@@ -181,6 +162,7 @@ func (w *watchLoop) reset(e Event, compacted error) error {
 	if w.options.endWhenSlow {
 		return fmt.Errorf("%w: %w", ErrSlow, compacted)
 	}
+	w.options.newUndoTest = nil // the consumer discards its list
 	result, current, update, err := w.take()
 	if err != nil {
 		return err

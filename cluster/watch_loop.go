@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster/internal/reads/history"
@@ -37,6 +38,8 @@ type watchLoop struct {
 	unreported watch.Causes
 	// idle fires when a progress event is due. It is nil until await first needs it.
 	idle *time.Timer
+	// listedUpTo is the highest revision that the consumer's list can show; see boundList.
+	listedUpTo atomic.Uint64
 }
 
 // run yields events until the watch ends. It returns errStopped if the consumer stops it.
@@ -57,6 +60,10 @@ func (w *watchLoop) run(ctx context.Context) error {
 	}
 	defer w.node.watches.Unsubscribe(w.subscriber)
 	defer context.AfterFunc(ctx, w.subscriber.WakeUp)()
+	if w.options.newUndoTest != nil {
+		stop := w.boundList(ctx)
+		defer stop()
+	}
 	if rolledBack {
 		err = w.reset(Event{Synced: true, RolledBack: true}, errRolledBack)
 	} else {
@@ -72,7 +79,7 @@ func (w *watchLoop) run(ctx context.Context) error {
 			return err
 		}
 		before := w.lastSentAt
-		if due != dueInterval || !w.skipUnchanged() {
+		if due != dueInterval || w.behindList() || !w.skipUnchanged() {
 			if err := w.poll(ctx); err != nil {
 				return err
 			}
@@ -200,6 +207,9 @@ func (w *watchLoop) skipUnchanged() bool {
 func (w *watchLoop) poll(ctx context.Context) error {
 	if w.options.every {
 		return w.each(ctx)
+	}
+	if w.behindList() {
+		return w.followList(ctx)
 	}
 	return w.latest()
 }

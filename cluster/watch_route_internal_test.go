@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"iter"
 	"math/rand/v2"
@@ -184,8 +185,13 @@ func (r *routeTrial) typed(where tree.Condition, every bool, options ...WatchOpt
 	})
 }
 
+// withoutQuorum makes the linearizable read of a watch fail, so that it keeps looking for undone changes.
+func withoutQuorum(o *watchOptions) {
+	o.read = func(*Node, context.Context) (*tree.Tree, error) { return nil, ErrNoLeader }
+}
+
 func pullOptions(every bool, options []WatchOption) []WatchOption {
-	if options = append(slices.Clip(options), Progress(time.Millisecond)); every {
+	if options = append(slices.Clip(options), Progress(time.Millisecond), withoutQuorum); every {
 		return append(options, EveryChange())
 	}
 	return options

@@ -8,7 +8,9 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
@@ -45,19 +47,24 @@ func followUntilSynced(t *testing.T, rows map[string]groupApp, watch iter.Seq2[c
 		if err != nil || event.Whole {
 			t.Fatalf("the watch yields %+v, %v", event, err)
 		}
-		for _, change := range event.Changes {
-			if change.Was == change.Is && change.Old == change.New {
-				t.Errorf("%+v is no change", change)
-			}
-			if delete(rows, change.Key); change.Is {
-				rows[change.Key] = change.New
-			}
-		}
+		applyChanges(t, rows, event)
 		if events++; event.Synced {
 			break
 		}
 	}
 	return events
+}
+
+func applyChanges(t *testing.T, rows map[string]groupApp, event cluster.MapEvent[groupApp]) {
+	t.Helper()
+	for _, change := range event.Changes {
+		if change.Was == change.Is && change.Old == change.New {
+			t.Errorf("%+v is no change", change)
+		}
+		if delete(rows, change.Key); change.Is {
+			rows[change.Key] = change.New
+		}
+	}
 }
 
 func addRows(rows map[string]groupApp, page cluster.Page[groupApp]) map[string]groupApp {
@@ -240,5 +247,49 @@ func TestCursorsAcrossAnUpgrade(t *testing.T) {
 		if !errors.Is(err, cluster.ErrInvalid) {
 			t.Errorf("the cursor of another order: %v", err)
 		}
+	})
+}
+
+func TestWatchOnALaggingNodeCorrectsTheList(t *testing.T) {
+	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
+		v.LeadBy("a")
+		v.MustApply("a", putApp("a", "1"), putApp("c", "1"))
+		v.Converged()
+		v.Net.Isolate("c")
+		apps := cluster.NewMap[groupApp](v.Nodes["a"], flatAppsPath)
+		first := mustFind(t, apps.Find, cluster.Search{Limit: 1})
+		v.MustApply("a", putApp("b", "1"))
+		last := mustFind(t, apps.Find, cluster.Search{After: first.Next})
+		v.MustApply("a", deleteApp("b"))
+		want := addRows(map[string]groupApp{}, mustFind(t, apps.Find, cluster.Search{}))
+
+		lagging, since := v.Nodes["c"], cluster.Since(last.Revision)
+		appsThere, where := cluster.NewMap[groupApp](lagging, flatAppsPath), tree.Field("image").Equals("1")
+		ctx := testcluster.Within(t, time.Minute)
+		var watchers sync.WaitGroup
+		for name, watch := range map[string]iter.Seq2[cluster.MapEvent[groupApp], error]{
+			"Watch":      appsThere.Watch(ctx, since),
+			"WatchWhere": appsThere.WatchWhere(ctx, where, since),
+			"Progress":   appsThere.WatchWhere(ctx, where, since, cluster.Progress(time.Second)),
+		} {
+			watchers.Go(func() {
+				rows := addRows(addRows(map[string]groupApp{}, first), last)
+				for event := range watch {
+					applyChanges(t, rows, event)
+					if event.Synced {
+						time.Sleep(30 * time.Second) // the node catches up meanwhile
+					}
+					if event.Synced && event.Revision != last.Revision || event.Whole {
+						t.Errorf("%s has not started from the lagging state: %+v", name, event)
+					}
+				}
+				if !maps.Equal(rows, want) {
+					t.Errorf("%s: %v, want %v", name, rows, want)
+				}
+			})
+		}
+		time.Sleep(time.Second)
+		v.Net.HealAll()
+		watchers.Wait()
 	})
 }
