@@ -65,7 +65,7 @@ func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Map
 //
 // No part of an event shows another entry: the embedded [Event] describes a map that has only the selected entries.
 // It has no Value, as with [OnlyChanges], and its Results may visit every entry. Its Expelled lists only deletions
-// that have changed an entry of the previous event, and its Reasons can include those of changes to other entries.
+// that have changed a selected entry, but its Reasons can include those of other entries' changes, such as [ReasonWrite].
 //
 // The filter follows no links. Changes of other entries can delay a [Progress] event by up to one more interval.
 // If Find would reject the condition, the watch ends with that error.
