@@ -21,6 +21,7 @@ type page struct {
 	records      []*record
 	pages        []*page
 	sum          digestSum // of all record digests in the subtree; valid if summed
+	newest       uint64    // no record in the subtree has changed later; valid if summed, and too high after a removal
 	size         int32     // records in the subtree; valid if summed
 	summed       bool
 	ownsPrefixes bool         // prefixes is a copy that no other page has
@@ -34,7 +35,7 @@ func (p *page) own(o *owner) *page {
 	if p.owner == o {
 		return p
 	}
-	c := &page{owner: o, records: cloneWithRoom(p.records), sum: p.sum, size: p.size, prefixes: p.prefixes, pending: p.pending}
+	c := &page{owner: o, records: cloneWithRoom(p.records), sum: p.sum, newest: p.newest, size: p.size, prefixes: p.prefixes, pending: p.pending}
 	if p.pages != nil {
 		c.pages = cloneWithRoom(p.pages)
 	}
@@ -103,6 +104,23 @@ func (p *page) walk(yield func(*record) bool) bool {
 		}
 	}
 	return p.pages == nil || p.pages[len(p.records)].walk(yield)
+}
+
+// walkNewer is like walk, but skips the records that have not changed after the revision since. The layout of the
+// pages decides only how long that takes.
+func (p *page) walkNewer(since uint64, yield func(*record) bool) bool {
+	if p.summed && p.newest <= since {
+		return true
+	}
+	for i, r := range p.records {
+		if p.pages != nil && !p.pages[i].walkNewer(since, yield) {
+			return false
+		}
+		if r.newest() > since && !yield(r) {
+			return false
+		}
+	}
+	return p.pages == nil || p.pages[len(p.records)].walkNewer(since, yield)
 }
 
 // count returns the number of records in the subtree.

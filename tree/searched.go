@@ -1,0 +1,78 @@
+package tree
+
+import (
+	"math"
+	"reflect"
+)
+
+// Searched is what a page of [Find] depends on in a map without links. The page and its cursor stay the same while
+// the entries in Found are unchanged, and no changed entry between Low and High satisfies Filter; see [SearchCheck].
+//
+// It is exported for gstate's own packages.
+type Searched struct {
+	// Filter is a query of which only the "where" clause counts. It can accept more entries than the search, which
+	// may need a Go type.
+	Filter Query
+	// Found has the keys of the page, and of the match after it.
+	Found []string
+	// Low and High are exclusive bounds on the keys. Nil means no bound.
+	Low, High *string
+}
+
+// SearchedBy returns what [Find] depends on, and takes as long as Find. It returns false if the search fails, if the
+// item at p is not an object, or if that item has a link, through which an entry can come to match without changing.
+//
+// It is exported for gstate's own packages.
+func SearchedBy[T any](t *Tree, p Path, search Search, indexes ...Index) (Searched, bool) {
+	return searchedBy(reflect.TypeFor[T](), t, p, search, indexes)
+}
+
+func searchedBy(typ reflect.Type, t *Tree, p Path, search Search, indexes []Index) (searched Searched, ok bool) {
+	entries, _ := t.Get(p)
+	if entries.Kind() != Object || entries.HasLinks() {
+		return Searched{}, false
+	}
+	if search.Limit > 0 && search.Limit < math.MaxInt32 {
+		search.Limit++ // the child after the page decides whether there is a cursor
+	}
+	of, e := planOf(typ), &evaluation{root: t.root}
+	page, _, err := search.run(e, of, Group{at: p}, indexes)
+	if err != nil {
+		return Searched{}, false
+	}
+	for _, item := range page {
+		searched.Found = append(searched.Found, item.Key())
+	}
+	s, _ := search.selection(of, Group{at: p}) // run has accepted it
+	full := search.Limit > 0 && len(page) == search.Limit
+	switch {
+	case s.ordered() && full:
+		s.where = append(s.where, s.order[0].upTo(e, page[len(page)-1].rec)...)
+	case !s.ordered():
+		if s.after != nil {
+			searched.Low = new(s.last.record.key)
+		}
+		if full {
+			searched.High = new(page[len(page)-1].Key())
+		}
+		if s.backwards {
+			searched.Low, searched.High = searched.High, searched.Low
+		}
+	}
+	where, _ := s.where.untyped(true)
+	searched.Filter, err = Subtree(nil).Select(Count().Where(where))
+	return searched, err == nil
+}
+
+// covers reports whether key is between the bounds of s.
+func (s *Searched) covers(key string) bool {
+	return (s.Low == nil || CompareKeys(key, *s.Low) > 0) && (s.High == nil || CompareKeys(key, *s.High) < 0)
+}
+
+// where returns the condition of the filter.
+func (s *Searched) where() condition {
+	if s.Filter.shape == nil || s.Filter.shape.selection == nil {
+		return nil
+	}
+	return s.Filter.shape.selection.where
+}

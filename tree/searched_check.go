@@ -1,0 +1,114 @@
+package tree
+
+import (
+	"slices"
+	"strings"
+)
+
+// SearchCheck validates searches against the entries that have changed since they were made. Its results and its work
+// depend only on the items and their revisions, and not on their layout in memory: an entry costs work only if it has
+// changed. Replicas accept or reject commands by both, so the rules of a released feature level must never change.
+//
+// The draft must not change while a SearchCheck is in use.
+//
+// It is exported for gstate's own packages.
+type SearchCheck struct {
+	// Work is the remaining budget of all searches, in the units of [Query.EvalWithin].
+	Work int
+	// changed caches the results of changedEntries. The pages that it visits in vain cost no work, so the searches of
+	// one transaction must not each visit them.
+	changed map[changesKey][]*record
+}
+
+type changesKey struct {
+	entries Item
+	since   uint64
+}
+
+// Unchanged reports whether a search of the item at p, which was made at the revision since, still has the same result
+// in the draft. It may report false although it has, and always does so if the work exceeds the budget.
+//
+// It is exported for gstate's own packages.
+func (c *SearchCheck) Unchanged(draft *Edit, p Path, s *Searched, since uint64) bool {
+	entries, _ := draft.Get(p)
+	if since > draft.revision || entries.Kind() != Object {
+		return false
+	}
+	if entries.Newest() <= since {
+		return true
+	}
+	for _, key := range s.Found {
+		entry, exists := entries.Child(key)
+		if !exists || entry.Newest() > since {
+			return false
+		}
+	}
+	where := s.where()
+	operands, e := where.appendOperands(nil), &evaluation{root: draft.root, meter: limit(c.Work)}
+	affected := slices.ContainsFunc(c.changedEntries(entries, since), func(entry *record) bool {
+		return !e.spend(1) || !e.step(keySteps(entry.key)) || s.covers(entry.key) && e.mayMatch(entry, where, operands)
+	})
+	c.Work = max(e.left, 0)
+	return !affected && e.left >= 0
+}
+
+// changedEntries returns the children of entries that have changed after since, in key order. It stops once they are
+// more than the budget can pay for.
+func (c *SearchCheck) changedEntries(entries Item, since uint64) []*record {
+	key := changesKey{entries, since}
+	changed, known := c.changed[key]
+	if known {
+		return changed
+	}
+	entries.walkNewer(since, func(entry *record) bool {
+		changed = append(changed, entry)
+		return len(changed) <= c.Work
+	})
+	if c.changed == nil {
+		c.changed = make(map[changesKey][]*record)
+	}
+	c.changed[key] = changed
+	return changed
+}
+
+// walkNewer is like page.walkNewer for the children of i.
+func (i Item) walkNewer(since uint64, yield func(*record) bool) {
+	if i.isPaged() {
+		i.rec.contents.root().walkNewer(since, yield)
+		return
+	}
+	for _, child := range i.Children() {
+		if child.Newest() > since && !yield(child.record()) {
+			return
+		}
+	}
+}
+
+// mayMatch reports whether a typed search with the untyped filter where, which has the given operands, can select entry.
+func (e *evaluation) mayMatch(entry *record, where condition, operands []operand) bool {
+	item := Item{rec: entry}
+	if item.HasLinks() { // the transaction may have written the target
+		return true
+	}
+	return slices.ContainsFunc(operands, func(o operand) bool { return e.hasOtherCase(item, o.path) }) || where.holds(e, entry)
+}
+
+// hasOtherCase reports whether entry has a key of path in another case, which a Go type would read and a filter would
+// not. It also reports true if the work is exhausted.
+func (e *evaluation) hasOtherCase(entry Item, path Path) bool {
+	if !e.step(1) {
+		return true
+	}
+	for _, name := range path {
+		if !e.step((1 + entry.Len()) * keySteps(name)) {
+			return true
+		}
+		for key := range entry.Children() {
+			if key != name && strings.EqualFold(key, name) {
+				return true
+			}
+		}
+		entry, _ = entry.Child(name)
+	}
+	return false
+}
