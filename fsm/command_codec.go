@@ -58,6 +58,8 @@ func appendCondition(dst []byte, c Condition) []byte {
 	dst = append(dst, byte(c.Kind))
 	dst = tree.AppendPath(dst, c.Path)
 	switch {
+	case c.Kind == CondFieldsUnmodified:
+		dst = appendNames(binary.AppendUvarint(binary.AppendUvarint(dst, c.Revision), c.Stored), c.Fields)
 	case c.Kind.CarriesRevision():
 		dst = binary.AppendUvarint(dst, c.Revision)
 	case c.Kind == CondEquals:
@@ -89,6 +91,9 @@ func appendOperations(dst []byte, operations []Operation) []byte {
 		if o.Kind.CarriesValue() {
 			dst = tree.AppendValue(dst, o.Value)
 		}
+		if o.Keeps.Any() {
+			dst = appendNames(dst, o.Omitted)
+		}
 		switch o.Kind {
 		case OpKeepWhile:
 			dst = tree.AppendPath(dst, o.Keeper)
@@ -97,6 +102,13 @@ func appendOperations(dst []byte, operations []Operation) []byte {
 		}
 	}
 	return dst
+}
+
+// appendNames appends the names of fields. They are encoded as a path is, but the list may be longer.
+func appendNames(dst []byte, names []string) []byte { return tree.AppendPath(dst, names) }
+
+func (d *decoder) names() []string {
+	return decodeList(d, MaxFields, func(d *decoder) string { return string(d.bytes(d.uvarint())) })
 }
 
 // MaxHeaderBytes is the maximum encoded size of a command without its body.
@@ -232,6 +244,8 @@ func (c *commandDecoder) transaction(command *Command) {
 func decodeCondition(d *decoder) Condition {
 	c := Condition{Kind: ConditionKind(d.byte()), Path: d.path()}
 	switch {
+	case c.Kind == CondFieldsUnmodified:
+		c.Revision, c.Stored, c.Fields = d.uvarint(), d.uvarint(), d.names()
 	case c.Kind.CarriesRevision():
 		c.Revision = d.uvarint()
 	case c.Kind == CondEquals:
@@ -268,6 +282,9 @@ func (d *decoder) flatOperation(o *Operation) {
 	o.Path = d.path()
 	if o.Kind.CarriesValue() {
 		o.Value = d.value()
+	}
+	if o.Keeps.Any() {
+		o.Omitted = d.names()
 	}
 }
 

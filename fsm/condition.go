@@ -42,6 +42,11 @@ const (
 	//
 	// It is exported for gstate's own packages.
 	CondNoNewData ConditionKind = 8
+	// CondFieldsUnmodified is like CondUnmodified for an object, but ignores the children that are not among Fields.
+	// It requires [KeepLevel].
+	//
+	// It is exported for gstate's own packages.
+	CondFieldsUnmodified ConditionKind = 9
 )
 
 // conditionKinds is indexed by ConditionKind. Index 0 is unused.
@@ -53,14 +58,15 @@ var conditionKinds = [...]struct {
 	// level is the feature level that the kind requires.
 	level Level
 }{
-	CondExists:         {name: "exists"},
-	CondMissing:        {name: "missing"},
-	CondUnmodified:     {name: "unmodified", revision: "since"},
-	CondEquals:         {name: "equals"},
-	CondItemUnmodified: {name: "item-unmodified", revision: "since"},
-	CondHeld:           {name: "held", revision: "by token"},
-	CondResult:         {name: "result"},
-	CondNoNewData:      {name: "no-new-data", revision: "since", level: NoNewDataLevel},
+	CondExists:           {name: "exists"},
+	CondMissing:          {name: "missing"},
+	CondUnmodified:       {name: "unmodified", revision: "since"},
+	CondEquals:           {name: "equals"},
+	CondItemUnmodified:   {name: "item-unmodified", revision: "since"},
+	CondHeld:             {name: "held", revision: "by token"},
+	CondResult:           {name: "result"},
+	CondNoNewData:        {name: "no-new-data", revision: "since", level: NoNewDataLevel},
+	CondFieldsUnmodified: {name: "fields-unmodified", revision: "since", level: KeepLevel},
 }
 
 func (k ConditionKind) known() bool { return k > 0 && int(k) < len(conditionKinds) }
@@ -105,6 +111,14 @@ type Condition struct {
 	Query tree.Query
 	// Sum is the expected hash of the query's result, from [SumResult].
 	Sum ResultSum
+	// Fields names the fields that CondFieldsUnmodified tests.
+	//
+	// It is exported for gstate's own packages.
+	Fields []string
+	// Stored is the number of children that were among Fields at Revision.
+	//
+	// It is exported for gstate's own packages.
+	Stored uint64
 }
 
 // MaxQueryWork is the total work allowed for the queries in one command's
@@ -139,6 +153,9 @@ func (c *Condition) validate(from provenance) error {
 	}
 	if c.Kind == CondResult && len(c.Path) > 0 {
 		return fmt.Errorf("%w: a result condition must not have a path; set the path in its query", tree.ErrInvalid)
+	}
+	if len(c.Fields) > MaxFields {
+		return fmt.Errorf("%w: a condition has %d fields, the limit is %d", tree.ErrTooLarge, len(c.Fields), MaxFields)
 	}
 	if from == fromDecoder && c.Kind != CondResult {
 		return nil

@@ -127,6 +127,9 @@ func (a *adversary) conditions(kind ConditionKind, state *tree.Tree) []Condition
 		c.Path = c.Path.Child("absent")
 	case CondHeld:
 		c.Revision = item.Created()
+	case CondFieldsUnmodified:
+		c.Fields = []string{"absent"}
+		c.Path, c.Revision = a.base, state.Revision()
 	case CondEquals:
 		c.Value = item.Value()
 	case CondResult:

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,7 +22,7 @@ type Keep uint8
 
 const (
 	// KeepRecipes leaves the sequences and queues inside a record alone, and does not lower a sequence. It applies
-	// to those below a key that the value lacks, and to those whose parent the value has. Any other is within a part that
+	// to those below a key that is not a field, and to those whose parent the value has. Any other is within a part that
 	// the caller has removed, and would bring that part back, so the operation fails as it does with 0.
 	//
 	// It is exported for gstate's own packages.
@@ -29,26 +31,39 @@ const (
 	//
 	// It is exported for gstate's own packages.
 	KeepNothing Keep = 2
+	// KeepObjects is like KeepRecipes, and also leaves alone each object with children that is not a field of the record.
+	// The fields are the members of the value and [Operation].Omitted; see record.go.
+	//
+	// It is exported for gstate's own packages.
+	KeepObjects Keep = 3
+	// KeepOthers leaves alone every child that is not a field. It writes the fields as 0 does.
+	//
+	// It is exported for gstate's own packages.
+	KeepOthers Keep = 4
 )
+
+// Any reports whether k can keep an item.
+//
+// It is exported for gstate's own packages.
+func (k Keep) Any() bool { return k != 0 && k != KeepNothing }
 
 // queueKind is the [Declaration].Kind of a queue.
 const queueKind = "queue"
 
 func (o *Operation) validateKeeps() error {
-	if o.Keeps > KeepNothing || o.Spares > 0 || o.Kind != OpPut && o.Kind != OpReplace {
+	if len(o.Omitted) > MaxFields {
+		return fmt.Errorf("%w: %v omits %d fields, the limit is %d", tree.ErrTooLarge, o.Kind, len(o.Omitted), MaxFields)
+	}
+	if o.Keeps > KeepOthers || o.Spares > 0 || o.Kind != OpPut && o.Kind != OpReplace {
 		return fmt.Errorf("%w: %v cannot keep items of class %d", tree.ErrInvalid, o.Kind, o.Keeps)
 	}
 	return nil
 }
 
-// FollowRecipes lets a view predict what [KeepRecipes] keeps, from the declarations of s.
+// FollowRecipes lets a view predict which recipes an operation keeps, from the declarations of s.
 //
 // It is exported for gstate's own packages.
-func (d *Draft) FollowRecipes(s State) {
-	if s.Level >= KeepLevel {
-		d.followed = s.declarations()
-	}
-}
+func (d *Draft) FollowRecipes(s State) { d.followed = s.declarations() }
 
 // keptItems is a set of descendants of one item, as a trie. A key with an empty set is a member.
 type keptItems map[string]keptItems
@@ -68,36 +83,61 @@ func (k keptItems) with(path tree.Path) keptItems {
 	return k
 }
 
+// covers reports whether the set has a relative path, or an ancestor of it.
+func (k keptItems) covers(path tree.Path) bool {
+	for _, key := range path {
+		below, known := k[key]
+		if len(below) == 0 {
+			return known
+		}
+		k = below
+	}
+	return false
+}
+
 // keptBy returns the items that o must leave alone. The error is errRecipeInUse if o would remove a sequence or tasks instead.
 func (d *Draft) keptBy(o *Operation) (keptItems, error) {
-	merged := o.Kind == OpSet || o.Kind == OpUpdate
 	// A revert has Spares or is staged, and has planned what happens to each recipe.
-	if d.level < KeepLevel || !merged && o.Kind != OpPut && o.Kind != OpReplace || o.Keeps == KeepNothing || o.Spares > 0 || d.staged {
+	if d.level < KeepLevel || !o.merges() && o.Kind != OpPut && o.Kind != OpReplace || o.Keeps == KeepNothing || o.Spares > 0 || d.staged {
 		return nil, nil
 	}
 	index := d.declarations()
-	if d.view && o.Keeps == KeepRecipes {
+	if d.view && o.Keeps > 0 {
 		index = d.followed
 	}
-	search := omissionSearch{draft: d}
+	if o.Keeps == 0 && !index.anyBelow(o.Path) {
+		return nil, nil
+	}
+	record, _ := d.edit.Get(o.Path)
+	kept, err := o.keptIn(record, index, &d.cost)
+	if d.view && errors.Is(err, errRecipeInUse) { // the declarations of a view may be newer than its tree
+		err = nil
+	}
+	return kept, err
+}
+
+func (o *Operation) merges() bool { return o.Kind == OpSet || o.Kind == OpUpdate }
+
+// keptIn is keptBy for the item at the path of o. With errRecipeInUse it returns the items that it has found.
+func (o *Operation) keptIn(record tree.Item, index declarations, cost *meter) (keptItems, error) {
+	kept, err := o.keptChildren(record, cost)
+	if err != nil {
+		return nil, err
+	}
+	search := omissionSearch{cost: cost, record: record, kept: kept}
 	for name, trie := range index.Children() {
 		node, _ := descend(trie, o.Path)
-		if node.Len() == 0 {
-			continue
-		}
-		search.operation, search.queues = *o, kindOfTrie(name) == queueKind
-		search.record, _ = d.edit.Get(o.Path)
-		err := search.visit(slices.Clip(o.Path), node, search.record, o.valueByKey(), merged)
-		if err != nil && !d.view { // the declarations of a view may be newer than its tree
-			return nil, err
+		if node.Len() > 0 {
+			search.operation, search.queues = *o, kindOfTrie(name) == queueKind
+			err = cmp.Or(err, search.visit(slices.Clip(o.Path), node, record, o.valueByKey(), o.merges()))
 		}
 	}
-	return search.kept, nil
+	return search.kept, err
 }
 
 // omissionSearch finds the sequences and queues that the value of an operation omits.
 type omissionSearch struct {
-	draft     *Draft
+	cost      *meter
 	operation Operation
 	// record is the item at the operation's path.
 	record tree.Item
@@ -109,8 +149,8 @@ type omissionSearch struct {
 // visit examines the declarations at or below a node of a trie, whose item at path gets value. It may write to the
 // spare capacity of path.
 func (s *omissionSearch) visit(path tree.Path, node, item tree.Item, value tree.Value, merged bool) error {
-	err := s.draft.cost.spend(lookupCost)
-	if err != nil || !item.Exists() {
+	err := s.cost.spend(lookupCost)
+	if err != nil || !item.Exists() || s.kept.covers(path[len(s.operation.Path):]) {
 		return err
 	}
 	merged = merged && value.Kind() == tree.Object
@@ -142,13 +182,13 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 	switch {
 	case class == ClassSequence && item.IsLeaf() && item.Value().IsNumber():
 		if value.IsNumber() && tree.CompareNumbers(value, item.Value()) >= 0 || s.keep(path) {
-			return s.draft.cost.spend(pathCost(path))
+			return s.cost.spend(pathCost(path))
 		}
 		return errRecipeInUse
 	case class != ClassProgress || !s.queues || item.Len() == 0:
 		return nil
 	case (value.Kind() == tree.Null || value.Kind() == tree.Object && value.Len() == 0) && s.keep(path):
-		return s.draft.cost.spend(pathCost(path))
+		return s.cost.spend(pathCost(path))
 	}
 	return s.checkTasks(item, value, merged)
 }
@@ -181,7 +221,7 @@ func (s *omissionSearch) checkTasks(queue tree.Item, value tree.Value, merged bo
 // checkRecords returns errRecipeInUse if value omits a descendant of item that has children. The state machine does not know
 // the keys of a queue, so it takes all of those for tasks. A pause and flat data beside the tasks do not count.
 func (s *omissionSearch) checkRecords(item tree.Item, value tree.Value) error {
-	err := s.draft.cost.spend(lookupCost)
+	err := s.cost.spend(lookupCost)
 	if err != nil || item.Count() == item.Len() {
 		return err
 	}
@@ -200,13 +240,13 @@ func (s *omissionSearch) checkRecords(item tree.Item, value tree.Value) error {
 
 // keep adds the recipe at path to the kept items, and reports false if KeepRecipes does not apply to it.
 func (s *omissionSearch) keep(path tree.Path) bool {
-	if s.operation.Keeps != KeepRecipes {
+	if s.operation.Keeps != KeepRecipes && s.operation.Keeps != KeepObjects {
 		return false
 	}
 	below, item, value := path[len(s.operation.Path):], s.record, s.operation.Value
-	_, written := value.Get(below[0])
+	field := s.operation.hasField(below[0], s.cost)
 	for i, key := range below {
-		if item.Kind() != tree.Object || value.Kind() != tree.Object && (written || i == 0) {
+		if item.Kind() != tree.Object || value.Kind() != tree.Object && (field || i == 0) {
 			return false
 		}
 		item, _ = item.Child(key)
@@ -220,8 +260,15 @@ func (s *omissionSearch) keep(path tree.Path) bool {
 // ancestors. The journal and the lifetimes therefore need not know of Operation.Keeps.
 func (d *Draft) putAround(o Operation, kept keptItems) error {
 	undo, before := d.savepoint()
-	record, _ := before.Get(o.Path)
-	err := d.putChildren(o.Path, record, o.Value, kept)
+	record, _ := before.Get(o.Path) // the writes do not change this item
+	var err error
+	kept.yieldSteps(o.Path, record, o.Value, func(step Operation) bool {
+		err = d.cost.spend(operationCost + pathCost(step.Path))
+		if err == nil {
+			_, err = d.operate(step)
+		}
+		return err == nil
+	})
 	if err != nil {
 		undo()
 		return err
@@ -230,47 +277,80 @@ func (d *Draft) putAround(o Operation, kept keptItems) error {
 	return nil
 }
 
-// putChildren is putAround for one object at path. item is that object at the savepoint, so the writes do not change it.
-func (d *Draft) putChildren(path tree.Path, item tree.Item, value tree.Value, kept keptItems) error {
+// yieldSteps yields the operations that store value in the object item at path, and leave the items of k alone.
+// It returns false if yield has.
+func (k keptItems) yieldSteps(path tree.Path, item tree.Item, value tree.Value, yield func(Operation) bool) bool {
 	for key, child := range item.Children() {
 		member, written := value.Get(key)
-		below, keeps := kept[key]
-		var err error
+		below, keeps := k[key]
+		more := true
 		switch {
 		case len(below) > 0:
-			err = d.putChildren(path.Child(strings.Clone(key)), child, member, below)
+			more = below.yieldSteps(path.Child(strings.Clone(key)), child, member, yield)
 		case !keeps && !written:
-			err = d.operateStep(Operation{Kind: OpDelete, Path: path.Child(strings.Clone(key))})
+			more = yield(Operation{Kind: OpDelete, Path: path.Child(strings.Clone(key))})
 		}
-		if err != nil {
-			return err
+		if !more {
+			return false
 		}
 	}
 	for key, member := range value.Members() {
-		if _, keeps := kept[key]; keeps {
-			continue
-		}
-		err := d.operateStep(Operation{Kind: OpPut, Path: path.Child(key), Value: member})
-		if err != nil {
-			return err
+		_, keeps := k[key]
+		if !keeps && !yield(Operation{Kind: OpPut, Path: path.Child(key), Value: member}) {
+			return false
 		}
 	}
-	return nil
+	return true
 }
 
-// operateStep pays for an operation that is not in the command, and applies it.
-func (d *Draft) operateStep(o Operation) error {
-	err := d.cost.spend(operationCost + pathCost(o.Path))
-	if err == nil {
-		_, err = d.operate(o)
+// Steps returns the puts and deletes that have the effect of o on record, which is the item at its path, with the recipes of s.
+// keeps is false if o would keep nothing there. Then there are no steps.
+//
+// It is exported for gstate's own packages.
+func (s State) Steps(o *Operation, record tree.Item) (steps []Operation, keeps bool) {
+	if !o.Keeps.Any() {
+		return nil, false
 	}
-	return err
+	kept, _ := o.keptIn(record, s.declarations(), new(meter)) // the state machine refuses o itself, if its level has that rule
+	if len(kept) == 0 {
+		return nil, false
+	}
+	kept.yieldSteps(o.Path, record, o.Value, func(step Operation) bool {
+		steps = append(steps, step)
+		return true
+	})
+	return steps, true
 }
 
-// pricedKind returns the kind of operation whose growth bounds that of o in s. A put that may keep recipes frees none of their memory.
-func (s State) pricedKind(o *Operation) OperationKind {
-	if o.Keeps == KeepRecipes && s.declarations().anyBelow(o.Path) {
-		return OpSet
+// inSteps returns operations with the steps of each put that keeps items, so that those items do not count as freed memory.
+func (s State) inSteps(operations []Operation) []Operation {
+	var expanded []Operation
+	var last tree.Path // of the latest operation, if that was replaced
+	for i := range operations {
+		o := operations[i]
+		if last != nil && o.OfWritten() {
+			o.Path = last
+		}
+		if o.Kind != OpDeclare {
+			last = nil
+		}
+		var steps []Operation
+		keeps := false
+		if o.Keeps.Any() {
+			record, _ := s.Tree.Get(o.Path)
+			steps, keeps = s.Steps(&o, record)
+		}
+		if keeps && expanded == nil {
+			expanded = append(make([]Operation, 0, len(operations)+len(steps)), operations[:i]...)
+		}
+		if keeps {
+			expanded, last = append(expanded, steps...), o.Path
+		} else if expanded != nil {
+			expanded = append(expanded, o)
+		}
 	}
-	return o.Kind
+	if expanded == nil {
+		return operations
+	}
+	return expanded
 }

@@ -118,16 +118,35 @@ func TestPutKeepsOrDeletesRecipesOnRequest(t *testing.T) {
 	}
 }
 
-func TestMemoryDeltaDoesNotCreditKeptRecipes(t *testing.T) {
-	d := withRecipes(t, KeepLevel)
-	d.must(set(t, "r.mail.tasks.k.value", fmt.Sprintf(`"%04000d"`, 0)))
-	put := writeText(t, OpPut, "r", fmt.Sprintf(`{"text":"%02000d"}`, 0))
-	put.Keeps = KeepRecipes
-	before := d.State()
-	d.must(put)
-	predicted, grown := before.MemoryDelta(Transaction{Operations: []Operation{put}}).Alone, d.State().Memory()-before.Memory()
-	if grown <= 0 || predicted < grown {
-		t.Errorf("the state has grown by %d bytes, and the estimate is %d", grown, predicted)
+func TestMemoryDeltaDoesNotCreditKeptItems(t *testing.T) {
+	for name, c := range map[string]struct {
+		keeps  Keep
+		fields string
+	}{
+		"an undeclared queue":      {KeepRecipes, ``},
+		"a nil field at the queue": {KeepRecipes, `"mail":null,`},
+		"a collection":             {KeepObjects, ``},
+		"all others":               {KeepOthers, ``},
+	} {
+		d := withRecipes(t, KeepLevel)
+		d.must(set(t, "r.mail.tasks.k.value", fmt.Sprintf(`"%04000d"`, 0)))
+		if c.keeps != KeepRecipes {
+			d.must(set(t, "r.orders.o1", fmt.Sprintf(`"%04000d"`, 0)))
+		}
+		put := writeText(t, OpPut, "r", fmt.Sprintf(`{%s"text":"%02000d"}`, c.fields, 0))
+		put.Keeps = c.keeps
+		before := d.State()
+		d.must(put)
+		predicted, grown := before.MemoryDelta(Transaction{Operations: []Operation{put}}).Alone, d.State().Memory()-before.Memory()
+		if grown <= 0 || predicted < min(grown, 2000) {
+			t.Errorf("%s: the state has grown by %d bytes, and the estimate is %d", name, grown, predicted)
+		}
+		// A full cluster must still accept a record that shrinks.
+		put.Value, put.Omitted = parseValue(t, `{"other":1}`), []string{"text"}
+		predicted = d.State().MemoryDelta(Transaction{Operations: []Operation{put}}).Alone
+		if predicted > 0 {
+			t.Errorf("%s: the estimate for a smaller record is %d", name, predicted)
+		}
 	}
 }
 
@@ -150,9 +169,9 @@ func TestPutAroundRecipesPaysForEachChild(t *testing.T) {
 
 func TestKeepsIsEncodedAndNeedsItsLevel(t *testing.T) {
 	path := tree.Path{"a"}
-	leave := Operation{Kind: OpOnLeave, Path: path, Leave: []Operation{{Kind: OpPut, Path: path, Keeps: KeepRecipes}}}
+	leave := Operation{Kind: OpOnLeave, Path: path, Leave: []Operation{{Kind: OpPut, Path: path, Keeps: KeepRecipes, Omitted: []string{"b"}}}}
 	want := Transaction{
-		Conditions: []Condition{{Kind: CondNoNewData, Path: path, Revision: 300}},
+		Conditions: []Condition{{Kind: CondNoNewData, Path: path, Revision: 300}, {Kind: CondFieldsUnmodified, Path: path, Revision: 300, Stored: 1, Fields: []string{"b", "c"}}},
 		Operations: []Operation{{Kind: OpReplace, Path: path, Keeps: KeepNothing}, leave},
 	}
 	mustBeGolden(t, "command_keeps.v1", transactionCommand(Header{4096, 300, 299}, want))
@@ -160,7 +179,7 @@ func TestKeepsIsEncodedAndNeedsItsLevel(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got.Transaction, want) {
 		t.Errorf("read as %+v with error %v", got, err)
 	}
-	for _, o := range []Operation{{Kind: OpSet, Keeps: KeepRecipes}, {Kind: OpPut, Keeps: KeepNothing + 1}, {Kind: OpPut, Keeps: KeepRecipes, Spares: SpareTemporary}} {
+	for _, o := range []Operation{{Kind: OpSet, Keeps: KeepRecipes}, {Kind: OpPut, Keeps: KeepOthers + 1}, {Kind: OpPut, Keeps: KeepRecipes, Spares: SpareTemporary}} {
 		o.Path = path
 		err = o.Validate()
 		if !errors.Is(err, tree.ErrInvalid) {

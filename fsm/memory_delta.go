@@ -37,6 +37,7 @@ type MemoryDelta struct {
 func (s State) MemoryDelta(t Transaction) MemoryDelta { return ownModel.Delta(s, t) }
 
 func (s State) branchGrowth(model MemoryModel, operations []Operation) MemoryDelta {
+	operations = s.inSteps(operations)
 	first := growthPass{state: s, release: model, root: s.Tree.Root()}
 	first.writes = slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind.grows() })
 	gross, net := first.add(operations)
@@ -149,7 +150,6 @@ func (p *growthPass) add(operations []Operation) (gross, net int64) {
 	var written tree.Path
 	generated := false // written ends in a key that the branch generates
 	for _, o := range operations {
-		o.Kind = p.state.pricedKind(&o)
 		switch {
 		case o.OfWritten():
 			o.Path = written

@@ -171,6 +171,14 @@ func (e *estimator) path() pathSize {
 // skipPath skips a path and returns its number of keys.
 func (e *estimator) skipPath() int64 { return e.path().keys }
 
+// skipNames skips the names of fields, and adds their cost.
+func (e *estimator) skipNames() {
+	for range min(e.uvarint(), MaxFields, uint64(len(e.rest))) {
+		e.bytes(e.uvarint())
+		e.cost += lookupCost
+	}
+}
+
 // skipValue skips a value and returns its number of items, the arrays and objects among them, and their cost.
 func (e *estimator) skipValue() (items, parents, cost int64) {
 	all, inner, rest := tree.SkipValue(e.rest)
@@ -182,6 +190,10 @@ func (e *estimator) condition() {
 	kind := ConditionKind(e.byte())
 	e.cost += conditionCost + e.skipPath()*lookupCost
 	switch {
+	case kind == CondFieldsUnmodified:
+		e.uvarint()
+		e.uvarint()
+		e.skipNames()
 	case kind.CarriesRevision():
 		e.uvarint()
 	case kind == CondEquals:
@@ -196,7 +208,7 @@ func (e *estimator) condition() {
 // operation scans the kind, path and value of an operation, and adds their cost. It also returns the
 // number of arrays and objects in the value.
 func (e *estimator) operation() (kind OperationKind, size operationSize, parents int) {
-	kind, _ = e.operationKind()
+	kind, prefix := e.operationKind()
 	size.path = e.path()
 	e.cost += operationCost + (size.path.keys+1)*(itemCost+parentCost) // every key may become an item
 	if kind.CarriesValue() {
@@ -205,6 +217,9 @@ func (e *estimator) operation() (kind OperationKind, size operationSize, parents
 		size.value = items*tree.EstimateMemory(1, maxDecodedExcess) + tree.EstimateMemory(0, len(value)-len(e.rest))
 		e.growth.Consumes = e.growth.Consumes || kind == OpDeclare && encodedNeed(value) != NeedNone
 		size.elements, parents, e.cost = items-1, int(inner), e.cost+cost
+	}
+	if prefix.keeps.Any() {
+		e.skipNames()
 	}
 	e.growth.Shifts = e.growth.Shifts || kind == OpDifference || kind == OpRemoveAt
 	return kind, size, parents

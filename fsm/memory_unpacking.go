@@ -154,7 +154,7 @@ func (s State) addsNothing(model MemoryModel, operations []Operation) bool {
 	edit := d.edit
 	for _, o := range operations {
 		var err error
-		switch s.pricedKind(&o) {
+		switch o.Kind {
 		case OpSet, OpUpdate:
 			err = edit.Set(o.Path, o.Value)
 		case OpPut, OpReplace, OpInsert:

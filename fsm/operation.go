@@ -197,10 +197,14 @@ type Operation struct {
 	//
 	// It is exported for gstate's own packages.
 	Spares Spare
-	// Keeps says what an OpPut or OpReplace does with the recipes that its value omits.
+	// Keeps says what an OpPut or OpReplace does with the items that its value omits.
 	//
 	// It is exported for gstate's own packages.
 	Keeps Keep
+	// Omitted names the fields of the record that Value lacks. It is ignored unless Keeps.Any is true.
+	//
+	// It is exported for gstate's own packages.
+	Omitted []string
 	// Path is the target item, or the parent for OpCreate. An empty path is the root,
 	// except in the lifetime operations (OpExpire to OpOnLeave, and OpDeleteWhenEmpty). There
 	// it means the item that the previous operation wrote, such as the child made by OpCreate.

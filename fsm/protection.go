@@ -21,8 +21,8 @@ import (
 // they bring back what a cluster has already stored. A prepared revert still spares the temporary items.
 // keep.go has the rule for queues and sequences.
 
-// checkProtection returns the reason why o must not be applied now, or nil.
-func (d *Draft) checkProtection(o Operation) error {
+// checkProtection returns the reason why o must not be applied now, or nil. kept has the items that o leaves alone.
+func (d *Draft) checkProtection(o Operation, kept keptItems) error {
 	if d.level < ProtectLevel {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (d *Draft) checkProtection(o Operation) error {
 		if o.Kind == OpPut && d.hasLeafOn(o.Path[:len(o.Path)-1]) {
 			return ErrWrongKind
 		}
-		return cmp.Or(d.checkRecipesSurvive(o), d.checkSpared(o))
+		return cmp.Or(d.checkRecipesSurvive(o, kept), d.checkSpared(o))
 	case OpRemove, OpDelete:
 		return d.checkSpared(o)
 	case OpExpire, OpEphemeral, OpKeepWhile, OpOnLeave, OpDeleteWhenEmpty:
@@ -126,14 +126,14 @@ func (d *Draft) addsLifetime(o Operation) bool {
 
 // checkRecipesSurvive returns errRecipeInUse if the value of o would remove an entry of a live recipe at or below
 // the path of o. It visits the declarations that Draft.dropDeclarations would.
-func (d *Draft) checkRecipesSurvive(o Operation) error {
+func (d *Draft) checkRecipesSurvive(o Operation, kept keptItems) error {
 	for _, trie := range d.declarations().Children() {
 		node, depth := descend(trie, o.Path)
 		if !node.Exists() || depth < len(o.Path) {
 			continue
 		}
 		item, _ := d.edit.Get(o.Path)
-		err := d.checkEntriesSurvive(d.removed.extensible(o.Path), node, item, o.valueByKey(), o.Kind == OpSet || o.Kind == OpUpdate)
+		err := d.checkEntriesSurvive(d.removed.extensible(o.Path), node, item, o.valueByKey(), o.merges(), kept)
 		if err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func (o *Operation) valueByKey() tree.Value {
 
 // checkEntriesSurvive is checkRecipesSurvive for one node of a trie, whose item at path gets value. Below the recipe's
 // path, node remains the recipe's leaf. It may write to the spare capacity of path.
-func (d *Draft) checkEntriesSurvive(path tree.Path, node, item tree.Item, value tree.Value, merged bool) error {
+func (d *Draft) checkEntriesSurvive(path tree.Path, node, item tree.Item, value tree.Value, merged bool, kept keptItems) error {
 	err := d.cost.spend(lookupCost)
 	if err != nil || item.Len() == 0 || node.IsLeaf() && classOf(node) != ClassLive {
 		return err
@@ -168,16 +168,19 @@ func (d *Draft) checkEntriesSurvive(path tree.Path, node, item tree.Item, value 
 				below, _ = node.Child(key)
 			}
 			if child, _ := item.Child(key); below.Exists() && err == nil {
-				err = d.checkEntriesSurvive(append(path, key), below, child, member, true)
+				err = d.checkEntriesSurvive(append(path, key), below, child, member, true, nil)
 			}
 		}
 	case node.IsLeaf():
-		return d.checkEntriesIn(path, item, value)
+		return d.checkEntriesIn(path, item, value, kept)
 	default:
 		for key, below := range node.Children() {
+			if kept.covers(tree.Path{key}) {
+				continue
+			}
 			child, _ := item.Child(key)
 			member, _ := value.Get(key)
-			err = d.checkEntriesSurvive(append(path, key), below, child, member, false)
+			err = d.checkEntriesSurvive(append(path, key), below, child, member, false, kept[key])
 			if err != nil {
 				break
 			}
@@ -186,10 +189,12 @@ func (d *Draft) checkEntriesSurvive(path tree.Path, node, item tree.Item, value 
 	return err
 }
 
-// checkEntriesIn returns errRecipeInUse if value lacks a leased or owned descendant of item, which is at root.
-func (d *Draft) checkEntriesIn(root tree.Path, item tree.Item, value tree.Value) error {
+// checkEntriesIn returns errRecipeInUse if value lacks a leased or owned descendant of item, which is at root,
+// and that descendant is not kept.
+func (d *Draft) checkEntriesIn(root tree.Path, item tree.Item, value tree.Value, kept keptItems) error {
 	return d.checkRecords(root, item, func(path tree.Path, record tree.Item) error {
-		if (hasLease(record) || has(record, fieldOwners)) && !hasMember(value, path[len(root):]) && d.alive(decodeLifetime(record)) {
+		below := path[len(root):]
+		if (hasLease(record) || has(record, fieldOwners)) && !hasMember(value, below) && !kept.covers(below) && d.alive(decodeLifetime(record)) {
 			return errRecipeInUse
 		}
 		return nil

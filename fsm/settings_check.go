@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -30,11 +31,8 @@ func (d *Draft) operateWithinBudget(o Operation) (result tree.Value, err error) 
 			return tree.Value{}, err
 		}
 	}
-	err = d.checkProtection(o)
-	if err != nil {
-		return tree.Value{}, err
-	}
 	kept, err := d.keptBy(&o)
+	err = cmp.Or(d.checkProtection(o, kept), err)
 	switch {
 	case err != nil:
 		return tree.Value{}, err

@@ -20,6 +20,7 @@ type typePlan struct {
 	values    reflect.Type    // of a map: a slice of its elements
 	fields    []fieldPlan     // of a struct, in CompareKeys order
 	byName    map[string]int  // indexes into fields
+	names     []string        // of a struct; see FieldsOf
 	unknown   []int           // of a struct: the index of the Unknown that it embeds, or nil
 	rest      *fieldPlan      // of a struct: the embedded map or jsontext.Value, or nil; excludes unknown
 	former    []fieldPlan     // of a struct: the fields with the option "embed" that v0.11.0 stored under their names
@@ -90,6 +91,7 @@ func (b planner) plan(t reflect.Type) *typePlan {
 		p.elem = b.plan(t.Elem())
 	case reflect.Struct:
 		b.findFields(p)
+		p.names = p.declaredNames()
 	}
 	return p
 }

@@ -280,8 +280,8 @@ func TestEveryOperationAndConditionHasAForm(t *testing.T) {
 		}
 	}
 	for kind := fsm.CondExists; !strings.Contains(kind.String(), "("); kind++ {
-		// The first is named "matches" here, because "result" is its argument. Only a revert has the second.
-		if kind != fsm.CondResult && kind != fsm.CondNoNewData {
+		// The first is named "matches" here, because "result" is its argument. Only a node sends the kinds from CondNoNewData on.
+		if kind != fsm.CondResult && kind < fsm.CondNoNewData {
 			check("if", kind.String())
 		}
 	}
