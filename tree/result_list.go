@@ -14,6 +14,21 @@ type listEntry struct {
 	value atomic.Pointer[Value]
 }
 
+// newListEntry returns an empty entry with room for the given number of sort values. One value, which is the common
+// case, shares the entry's allocation, because a search of a long list mostly waits for memory.
+func newListEntry(sortFields int) *listEntry {
+	if sortFields != 1 {
+		return new(listEntry)
+	}
+	both := new(struct {
+		entry listEntry
+		by    [1]Value
+		has   [1]bool
+	})
+	both.entry.by, both.entry.has = both.by[:], both.has[:]
+	return &both.entry
+}
+
 // entryList is an immutable sorted list of entries with access by position. It is a
 // B+ tree, so an edit copies one chunk on each level and shares the others.
 type entryList struct {
@@ -152,35 +167,42 @@ func (e *listEdit) find(one *listEntry) *listEntry {
 	return e.at(e.search(func(other *listEntry) bool { return e.compare(other, one) >= 0 }))
 }
 
-// put adds an entry, or replaces the one that compares as equal.
-func (e *listEdit) put(one *listEntry) {
+// put adds an entry, or replaces the one that compares as equal. It returns the replaced entry, or nil.
+func (e *listEdit) put(one *listEntry) (old *listEntry) {
 	if e.root == nil {
 		e.root = newChunk(e.owner, nil, nil)
 	}
-	if e.root = e.change(e.root, one, true); e.root.width() > maxChunk {
+	e.root, old = e.change(e.root, one, true)
+	if e.root.width() > maxChunk {
 		e.root = newChunk(e.owner, nil, e.halves(e.root))
 	}
+	return old
 }
 
-// remove removes the entry that compares as equal, which must exist.
-func (e *listEdit) remove(one *listEntry) {
-	e.root = e.change(e.root, one, false)
+// remove removes and returns the entry that compares as equal, which must exist.
+func (e *listEdit) remove(one *listEntry) (old *listEntry) {
+	e.root, old = e.change(e.root, one, false)
 	for len(e.root.chunks) == 1 {
 		e.root = e.root.chunks[0]
 	}
 	if e.root.size == 0 {
 		e.root = nil
 	}
+	return old
 }
 
-// change returns c with the entry put or removed. The result may be empty or too wide.
-func (e *listEdit) change(c *chunk, one *listEntry, put bool) *chunk {
+// change returns c with the entry put or removed, and the entry that it displaces, if any. The chunk may be empty or too wide.
+func (e *listEdit) change(c *chunk, one *listEntry, put bool) (_ *chunk, old *listEntry) {
 	if c.mark.Load() != e.owner {
 		c = &chunk{entries: slices.Clone(c.entries), chunks: slices.Clone(c.chunks), size: c.size}
 		c.mark.Store(e.owner)
 	}
 	if c.isLeaf() {
-		switch position, found := slices.BinarySearchFunc(c.entries, one, e.compare); {
+		position, found := slices.BinarySearchFunc(c.entries, one, e.compare)
+		if found {
+			old = c.entries[position]
+		}
+		switch {
 		case !put:
 			c.entries = slices.Delete(c.entries, position, position+1)
 		case found:
@@ -189,14 +211,16 @@ func (e *listEdit) change(c *chunk, one *listEntry, put bool) *chunk {
 			c.entries = slices.Insert(c.entries, position, one)
 		}
 		c.size = len(c.entries)
-		return c
+		return c, old
 	}
 	i := c.branch(func(other *listEntry) bool { return e.compare(other, one) > 0 })
 	c.size -= c.chunks[i].size
-	c.chunks[i] = e.change(c.chunks[i], one, put)
+	c.chunks[i], old = e.change(c.chunks[i], one, put)
 	c.size += c.chunks[i].size
-	e.rebalance(c, i)
-	return c
+	if !put || old == nil { // a replacement changes no width
+		e.rebalance(c, i)
+	}
+	return c, old
 }
 
 // rebalance drops, splits or joins the inner chunk i of c after a change.

@@ -14,7 +14,7 @@ func compareByKey(a, b *listEntry) int { return CompareKeys(a.record.key, b.reco
 
 // edited makes random changes on a list and on the model: mostly additions or mostly
 // removals, so that chunks split and join.
-func (m listModel) edited(random *rand.Rand, l entryList, growing bool) (listModel, entryList) {
+func (m listModel) edited(t *testing.T, random *rand.Rand, l entryList, growing bool) (listModel, entryList) {
 	m, edit := slices.Clone(m), l.edit(compareByKey)
 	for range 1 + random.IntN(300) {
 		key := fmt.Sprint("k", random.IntN(3000))
@@ -23,16 +23,23 @@ func (m listModel) edited(random *rand.Rand, l entryList, growing bool) (listMod
 		}
 		one := &listEntry{record: &record{key: key}}
 		position, found := slices.BinarySearchFunc(m, one, compareByKey)
+		var displaced, want *listEntry
+		if found {
+			want = m[position]
+		}
 		switch {
 		case found && (!growing || random.IntN(4) == 0):
-			edit.remove(one)
+			displaced = edit.remove(one)
 			m = slices.Delete(m, position, position+1)
 		case found:
-			edit.put(one)
+			displaced = edit.put(one)
 			m[position] = one
 		default:
-			edit.put(one)
+			displaced = edit.put(one)
 			m = slices.Insert(m, position, one)
+		}
+		if displaced != want {
+			t.Fatalf("the edit of %s displaced %p, want %p", key, displaced, want)
 		}
 	}
 	return m, edit.list()
@@ -129,7 +136,7 @@ func TestEntryListMatchesModel(t *testing.T) {
 		}
 		for round := range 40 {
 			wasModel, was := m, l
-			m, l = m.edited(random, l, round%20 < 12)
+			m, l = m.edited(t, random, l, round%20 < 12)
 			m.check(t, random, l)
 			wasModel.check(t, random, was)
 		}

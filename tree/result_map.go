@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 )
@@ -85,7 +86,26 @@ func (s *shape) entryFor(path Path, child *record) *listEntry {
 		return nil
 	}
 	child = child.kept()
-	one := &listEntry{candidate: s.selection.candidate(nil, child.keptPath(path), child)}
+	return s.filled(newListEntry(len(s.selection.sortBy)), child.keptPath(path), child)
+}
+
+// probeFor is like entryFor, but overwrites and returns probe, which is only fit for a search of a list.
+func (s *shape) probeFor(probe *listEntry, path Path, child *record) *listEntry {
+	switch {
+	case child == nil:
+		return nil
+	case s.selection == nil:
+		probe.record = child
+		return probe
+	case !s.selection.where.holds(nil, child):
+		return nil
+	}
+	return s.filled(probe, path, child)
+}
+
+// filled makes one the entry for child and returns it, or nil if it does not follow the cursor.
+func (s *shape) filled(one *listEntry, path Path, child *record) *listEntry {
+	s.selection.fill(nil, path, child, &one.candidate)
 	if !s.selection.isAfter(one.candidate, chronological) {
 		return nil
 	}
@@ -99,8 +119,9 @@ func (c *mapState) next(s *shape, a, b *record) *mapState {
 		return c.nextPage(s, a, b)
 	}
 	next, edit, touched := *c, c.list.edit(s.selection.compareEntries), false
+	probe := new(listEntry)
 	s.selection.pairs(a, b, func(path Path, x, y *record) bool {
-		was, is := s.entryFor(path, x), s.entryFor(path, y)
+		was, is := s.probeFor(probe, path, x), s.entryFor(path, y)
 		touched = touched || was != nil || is != nil
 		if s.form == formCount {
 			next.count += boolOrder(is != nil) - boolOrder(was != nil)
@@ -118,15 +139,16 @@ func (c *mapState) next(s *shape, a, b *record) *mapState {
 
 // swap replaces the entry that compares equal to the old entry with the new one. Either may be nil.
 func (c *mapState) swap(s *shape, e *listEdit, was, is *listEntry) {
-	if was != nil {
-		was = e.find(was)
-		c.size = c.size.minus(was.footprint(s))
-	}
+	var listed *listEntry
 	if was != nil && (is == nil || e.compare(was, is) != 0) {
-		e.remove(was)
+		listed = e.remove(was)
 	}
 	if is != nil {
-		e.put(c.admit(s, is, was))
+		listed = cmp.Or(e.put(is), listed)
+		c.admit(s, is, listed)
+	}
+	if listed != nil {
+		c.size = c.size.minus(listed.footprint(s))
 	}
 }
 

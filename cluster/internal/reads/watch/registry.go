@@ -299,8 +299,9 @@ func (r *Registry) advance(q *watchedQuery, old, new *tree.Tree) error {
 	}
 	q.formerSlice = q.slice
 	before, next := q.last.Load(), q.next(old, new)
-	changed := !next.Equal(before)
-	if changed || next != before && len(next.DeltasByChild(before)) > 0 {
+	observed := r.indexes != nil // the registry of the indexes reports no changes, so it need not find them
+	changed := observed && !next.Equal(before)
+	if changed || observed && next != before && len(next.DeltasByChild(before)) > 0 {
 		q.last = NewLastResult(next)
 	} else {
 		q.last.Store(next)
