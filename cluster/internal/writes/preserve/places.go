@@ -115,6 +115,23 @@ var hashSeed = maphash.MakeSeed()
 // unorderedHash returns a hash of v that ignores the order of the elements of each array, and of the words of each string.
 func unorderedHash(v tree.Value) uint64 { return hashWith(v, hashWords) }
 
+// equalUnordered reports whether a and b have the same unorderedHash. Of two objects, it hashes only the fields that differ.
+func equalUnordered(a, b tree.Value) bool {
+	if a.Kind() != tree.Object || b.Kind() != tree.Object {
+		return a.Equal(b) || unorderedHash(a) == unorderedHash(b)
+	}
+	if a.Len() != b.Len() {
+		return false
+	}
+	for key, member := range a.Members() {
+		other, exists := b.Get(key)
+		if !exists || !equalUnordered(member, other) {
+			return false
+		}
+	}
+	return true
+}
+
 // setHash is like unorderedHash, but tells 10.0.1.2 from 10.0.2.1. It suits a comparison that no sample confirms.
 func setHash(v tree.Value) uint64 { return hashWith(v, hashString) }
 

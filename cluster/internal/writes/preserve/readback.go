@@ -191,7 +191,7 @@ func withDecoys(written, candidate tree.Value) tree.Value {
 // Shuffled reports whether a and b differ only in the order of lists that T writes in no fixed order, and
 // decode to the same T.
 func (r *Reader) Shuffled(a, b tree.Value) bool {
-	if a.Size() != b.Size() || unorderedHash(a) != unorderedHash(b) {
+	if !equalUnordered(a, b) || a.Size() != b.Size() {
 		return false
 	}
 	first, errA := r.typ.Decode(a)

@@ -24,9 +24,26 @@ func Rewrite(stored, known, written tree.Value, t Type) (tree.Value, error) {
 	if stored.Equal(written) {
 		return stored, nil
 	}
+	if isPartOf(stored, known) {
+		return written, nil // there is nothing to preserve
+	}
 	r := rewriter{stored: stored, known: known, written: written, pairing: newPairing(stored, known, t)}
 	err := r.keepUnknown()
 	return r.best, err
+}
+
+// isPartOf reports whether known equals stored, apart from additional fields outside arrays.
+func isPartOf(stored, known tree.Value) bool {
+	if stored.Equal(known) {
+		return true
+	}
+	for key, member := range stored.Members() {
+		other, exists := known.Get(key)
+		if !exists || !isPartOf(member, other) {
+			return false
+		}
+	}
+	return stored.Kind() == tree.Object && known.Kind() == tree.Object
 }
 
 // rewriter builds a value from written and a set of choices. Marshal methods are opaque, so only a

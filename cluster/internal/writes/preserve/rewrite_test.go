@@ -60,3 +60,19 @@ func TestRewriteKeepsTheRestOfManyOverridingObjects(t *testing.T) {
 		t.Errorf("got %s, %v", got, err)
 	}
 }
+
+func TestRewriteBuildsNothingIfTheTypeHasAllThatIsStored(t *testing.T) {
+	known, written := parse(t, `{"a":1,"b":{"c":2,"d":0},"e":[3]}`), parse(t, `{"a":5,"b":{"c":2,"d":6}}`)
+	for _, text := range []string{`{"a":1,"b":{"c":2,"d":0},"e":[3]}`, `{"a":1,"b":{"c":2}}`, `{}`} {
+		stored := parse(t, text)
+		allocations := testing.AllocsPerRun(10, func() {
+			got, err := preserve.Rewrite(stored, known, written, preserve.Type{})
+			if err != nil || !got.Equal(written) {
+				t.Errorf("Rewrite of %v = %v, %v; want %v", stored, got, err, written)
+			}
+		})
+		if allocations > 0 {
+			t.Errorf("Rewrite of %v made %v allocations", stored, allocations)
+		}
+	}
+}
