@@ -60,6 +60,8 @@ func appendCondition(dst []byte, c Condition) []byte {
 	switch {
 	case c.Kind == CondFieldsUnmodified:
 		dst = appendNames(binary.AppendUvarint(binary.AppendUvarint(dst, c.Revision), c.Stored), c.Fields)
+	case c.Kind == CondSearched:
+		dst = appendSearched(binary.AppendUvarint(dst, c.Revision), c.Searched)
 	case c.Kind.CarriesRevision():
 		dst = binary.AppendUvarint(dst, c.Revision)
 	case c.Kind == CondEquals:
@@ -108,7 +110,7 @@ func appendOperations(dst []byte, operations []Operation) []byte {
 func appendNames(dst []byte, names []string) []byte { return tree.AppendPath(dst, names) }
 
 func (d *decoder) names() []string {
-	return decodeList(d, MaxFields, func(d *decoder) string { return string(d.bytes(d.uvarint())) })
+	return decodeList(d, MaxFields, decodeText)
 }
 
 // MaxHeaderBytes is the maximum encoded size of a command without its body.
@@ -246,6 +248,8 @@ func decodeCondition(d *decoder) Condition {
 	switch {
 	case c.Kind == CondFieldsUnmodified:
 		c.Revision, c.Stored, c.Fields = d.uvarint(), d.uvarint(), d.names()
+	case c.Kind == CondSearched:
+		c.Revision, c.Searched = d.uvarint(), decodeSearched(d)
 	case c.Kind.CarriesRevision():
 		c.Revision = d.uvarint()
 	case c.Kind == CondEquals:

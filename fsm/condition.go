@@ -47,6 +47,11 @@ const (
 	//
 	// It is exported for gstate's own packages.
 	CondFieldsUnmodified ConditionKind = 9
+	// CondSearched requires that the item is an object, and that no change after Revision can have affected Searched;
+	// see [tree.SearchCheck]. It also fails if the changes are too many to test, and requires [SearchLevel].
+	//
+	// It is exported for gstate's own packages.
+	CondSearched ConditionKind = 10
 )
 
 // conditionKinds is indexed by ConditionKind. Index 0 is unused.
@@ -67,6 +72,7 @@ var conditionKinds = [...]struct {
 	CondResult:           {name: "result"},
 	CondNoNewData:        {name: "no-new-data", revision: "since", level: NoNewDataLevel},
 	CondFieldsUnmodified: {name: "fields-unmodified", revision: "since", level: KeepLevel},
+	CondSearched:         {name: "searched", revision: "at", level: SearchLevel},
 }
 
 func (k ConditionKind) known() bool { return k > 0 && int(k) < len(conditionKinds) }
@@ -119,6 +125,10 @@ type Condition struct {
 	//
 	// It is exported for gstate's own packages.
 	Stored uint64
+	// Searched is the search of a CondSearched.
+	//
+	// It is exported for gstate's own packages.
+	Searched *tree.Searched
 }
 
 // MaxQueryWork is the total work allowed for the queries in one command's
@@ -157,7 +167,7 @@ func (c *Condition) validate(from provenance) error {
 	if len(c.Fields) > MaxFields {
 		return fmt.Errorf("%w: a condition has %d fields, the limit is %d", tree.ErrTooLarge, len(c.Fields), MaxFields)
 	}
-	if from == fromDecoder && c.Kind != CondResult {
+	if from == fromDecoder && c.Kind != CondResult && c.Kind != CondSearched {
 		return nil
 	}
 	if err := c.at().Validate(); err != nil {
@@ -168,6 +178,8 @@ func (c *Condition) validate(from provenance) error {
 		return c.Query.CheckPortable()
 	case CondEquals:
 		return c.Value.Validate()
+	case CondSearched:
+		return validateSearched(c.Searched)
 	}
 	return nil
 }

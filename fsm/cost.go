@@ -54,7 +54,7 @@ type meter struct {
 	// counter while the flag below is set.
 	spent, cleanup int64
 	cleaning       bool
-	// finished is the cost of the command's earlier cleanup phases. No limit depends on it.
+	// finished is the cost of the command's earlier cleanup phases, and of its searches. No limit depends on it.
 	finished int64
 }
 

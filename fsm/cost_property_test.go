@@ -130,6 +130,8 @@ func (a *adversary) conditions(kind ConditionKind, state *tree.Tree) []Condition
 	case CondFieldsUnmodified:
 		c.Fields = []string{"absent"}
 		c.Path, c.Revision = a.base, state.Revision()
+	case CondSearched:
+		c.Revision, c.Searched = 0, searchedFor(a.t, -1) // every entry is newer
 	case CondEquals:
 		c.Value = item.Value()
 	case CondResult:

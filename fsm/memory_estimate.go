@@ -194,6 +194,9 @@ func (e *estimator) condition() {
 		e.uvarint()
 		e.uvarint()
 		e.skipNames()
+	case kind == CondSearched:
+		e.uvarint()
+		e.searched()
 	case kind.CarriesRevision():
 		e.uvarint()
 	case kind == CondEquals:
