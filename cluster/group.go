@@ -97,7 +97,7 @@ func (g Group[T]) Find(search Search) (Page[T], error) {
 
 // FindFrom is like [Group.Find], but reads from t, as [Map.FindFrom] does.
 func (g Group[T]) FindFrom(t *tree.Tree, search Search) (Page[T], error) {
-	return findInGroup[T](g.handle, t, search, indexesOf(g.handle.node))
+	return findInGroup[T](g.handle, t, search, indexesAt(g.handle.node, g.handle.entries.Root()))
 }
 
 func findInGroup[T any](g groupHandle, t *tree.Tree, search Search, indexes []tree.Index) (Page[T], error) {
@@ -112,6 +112,10 @@ func findInGroup[T any](g groupHandle, t *tree.Tree, search Search, indexes []tr
 // AddIndex indexes the entries by one or more fields. It blocks, costs and fails as [Map.AddIndex] does.
 // While an entry is a link or has one on the path of an indexed field, the index is not used, and each change visits
 // all entries. Other links do not affect the index.
+//
+// A search of one [Map] of the group uses the index too. It is as fast as with the map's own index if it tests all
+// indexed fields with Equals or In. For an order or an inequality it has to skip the entries of the other maps, so the
+// index then helps only a map that has a large share of the group's entries.
 func (g Group[T]) AddIndex(fields ...string) (remove func(), err error) {
 	query, err := tree.GroupIndexQueryFor[T](g.handle.entries, fields...)
 	if err != nil {

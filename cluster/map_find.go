@@ -69,13 +69,13 @@ func (m Map[T]) Find(search Search) (Page[T], error) {
 	return findInMap[T](m.entries, t, t.Revision(), search, indexes)
 }
 
-// readIndexed is like readLocalFor, but returns the node's indexes too, and prefers the tree that they describe.
+// readIndexed is like readLocalFor, but returns the indexes for path too, and prefers the tree that they describe.
 func (n *Node) readIndexed(path tree.Path) (*tree.Tree, []tree.Index, error) {
 	local, err := n.readLocalFor(path)
 	if err != nil {
 		return nil, nil, err
 	}
-	indexed, indexes := n.watches.Indexed()
+	indexed, indexes := n.watches.IndexedAt(path)
 	return cmp.Or(indexed, local), indexes, nil
 }
 
@@ -83,10 +83,18 @@ func (n *Node) readIndexed(path tree.Path) (*tree.Tree, []tree.Index, error) {
 // from [Node.TreeAt] to search the past. Using an index then also takes time in proportion to the entries
 // that have changed since t.
 func (m Map[T]) FindFrom(t *tree.Tree, search Search) (Page[T], error) {
-	return findInMap[T](m.entries, t, t.Revision(), search, indexesOf(m.entries.node))
+	return findInMap[T](m.entries, t, t.Revision(), search, indexesAt(m.entries.node, m.entries.path))
 }
 
-// indexesOf returns the indexes of a node, which may be nil: like AllFrom, FindFrom needs no node.
+// indexesAt returns the indexes for the item at path. node may be nil: like AllFrom, FindFrom needs no node.
+func indexesAt(node *Node, path tree.Path) (indexes []tree.Index) {
+	if node != nil {
+		_, indexes = node.watches.IndexedAt(path)
+	}
+	return indexes
+}
+
+// indexesOf returns all indexes of a node, which may be nil.
 func indexesOf(node *Node) (indexes []tree.Index) {
 	if node != nil {
 		_, indexes = node.watches.Indexed()

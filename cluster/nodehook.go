@@ -28,8 +28,8 @@ type internalMethods interface {
 	Shared() *nodehook.Shared
 	// Queued returns a result of the node's Logger method in a form that does not wait for a blocked log.
 	Queued(*slog.Logger) *slog.Logger
-	// Indexes returns the node's indexes for its current tree.
-	Indexes() []tree.Index
+	// Indexes returns the node's indexes that may serve a query, for its current tree.
+	Indexes(tree.Query) []tree.Index
 	// Narrow is the method of that name of the node's watch registry.
 	Narrow(context.Context, tree.Query) (_ *tree.Tree, release func(), _ error)
 	// CheckNoLifetimes is the method of that name of the node's current state.
@@ -58,8 +58,8 @@ func (m internals) Queues() *queuelayout.Host[Op]           { return &m.node.que
 func (m internals) Shared() *nodehook.Shared                { return m.node.shared }
 func (m internals) Queued(logger *slog.Logger) *slog.Logger { return m.node.queued(logger) }
 
-func (m internals) Indexes() []tree.Index {
-	_, indexes := m.node.watches.Indexed()
+func (m internals) Indexes(query tree.Query) []tree.Index {
+	_, indexes := m.node.watches.IndexedFor(query)
 	return indexes
 }
 

@@ -154,10 +154,11 @@ func (v *View[S]) Close() {
 // field, the index is not used, and each change visits all children.
 // For an index on several fields, use [Map.AddIndex].
 //
-// An index is not used for "!=", or under "or" or "not". A query with a pattern uses only the index of a [Group] with
-// the same pattern. An index that does not give the order of the result is used only if it narrows the search to at
-// most a quarter of the children. A query over HTTP uses no index inside another map, through a link or "#",
-// or for over 1,024 combinations of the values of "in" tests.
+// An "or" uses indexes if each alternative has one, or names keys. A count that tests only the fields of one index visits
+// hardly any children. Otherwise an index is not used for "!=" or under "not". A query with a pattern uses only the index
+// of a [Group] with the same pattern. An index that does not give the order of the result is used only if it narrows
+// the search to at most a quarter of the children. A query over HTTP uses no index inside another map, through a link
+// or "#", or for over 1,024 alternatives and combinations of the values of "in" tests.
 //
 // The index is local and not persisted: add it at each start. Building it takes
 // time proportional to the number of children, maintaining it takes time
@@ -181,7 +182,7 @@ func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error)
 // in a transaction, a condition or a watch.
 func (n *Node) Eval(query tree.Query) (v tree.Value, exists bool) {
 	n.RecordRead(context.Background(), query.Path())
-	t, indexes := n.watches.Indexed()
+	t, indexes := n.watches.IndexedFor(query)
 	if t == nil {
 		t = n.Tree()
 	}

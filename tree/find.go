@@ -68,11 +68,7 @@ func (search Search) run(e *evaluation, of *typePlan, g Group, indexes []Index) 
 	if r == nil || r.isLeaf() {
 		return nil, "", nil
 	}
-	for _, x := range indexes {
-		if x.record != nil && x.query.at.Equal(g.at) && x.mayServe(s) {
-			e.indexes = append(e.indexes, x.derive(r))
-		}
-	}
+	e.indexes = append(e.indexes, s.usable(g.at, r, indexes)...)
 	for child := range s.of(e, r) {
 		if len(page) == s.limit-1 {
 			next = s.cursorAfter(e, g.at, page[len(page)-1].rec)

@@ -19,6 +19,10 @@ type Index struct {
 	state  *mapState
 	// only is the one selection that may use the index, or nil if any may; see [Query.ChooseIndexes].
 	only *selection
+	// within is the path from the group's root to record, if the index of a Group serves one of its maps.
+	within Path
+	// cache has versions of the index for other trees. It may be nil.
+	cache IndexCache
 }
 
 // IndexQuery returns the query whose [Result] backs an index of the children of the
@@ -67,11 +71,11 @@ func IndexOf(r *Result, t *Tree) Index {
 	return Index{record: t.root.descend(r.query.at), query: r.query, state: r.root.mapState}
 }
 
-// EvalIndexed is like [Query.Eval], but uses the given indexes where they help. It
-// ignores the zero Index and indexes that do not match t. If several indexes apply,
-// it uses those that leave the fewest children to visit.
+// EvalIndexed is like [Query.Eval], but uses the given indexes where they help. If several indexes apply,
+// it uses those that leave the fewest children to visit. It ignores the zero Index. An index may belong to another
+// version of t, as for [Find], but then serves no map inside another map.
 func (q Query) EvalIndexed(t *Tree, indexes ...Index) (Value, bool) {
-	e := evaluation{root: t.root, indexes: indexes}
+	e := evaluation{root: t.root, indexes: q.usable(t.root, indexes)}
 	return e.query(q)
 }
 
@@ -80,34 +84,22 @@ func (x Index) fields() []ordering { return x.query.shape.selection.sortBy }
 
 // mayServe reports whether s has the pattern of x, and tests or sorts by the first field of x.
 func (x Index) mayServe(s *selection) bool {
-	if x.only != nil && x.only != s || !slices.Equal(s.match, x.query.shape.selection.match) {
+	match := x.query.shape.selection.match
+	if x.within != nil {
+		match = nil
+	}
+	if x.only != nil && x.only != s && x.only != s.partOf || !slices.Equal(s.match, match) {
 		return false
 	}
 	first := x.fields()[0].by
-	return s.ordered() && s.order[0].by.is(first) || len(s.where.about(first)) > 0
+	return s.ordered() && s.order[0].by.is(first) || s.where.mentions(first)
 }
 
-// deriveGain is how many children can be scanned in the time that one takes to move within an index.
-const deriveGain = 16
-
-// derive returns the index for r, another version of the indexed item, or the zero Index if a scan is cheaper.
-func (x Index) derive(r *record) Index {
-	if sameRecord(x.record, r) {
-		return x
-	}
-	_, few := x.changes(r)
-	if !few || x.query.shape.changesLinked(x.record, r) {
-		return Index{}
-	}
-	x.record, x.state = r, x.state.next(x.query.shape, x.record, r)
-	return x
-}
-
-// changes counts the children that differ in r. It stops and returns false once they are too many for derive.
-func (x Index) changes(r *record) (count int, few bool) {
-	most := x.state.list.length() / deriveGain
-	few = sameRecord(x.record, r) || x.query.shape.selection.pairs(x.record, r, func(Path, *record, *record) bool { count++; return count <= most })
-	return count, few
+// mentions reports whether c tests o, at any depth.
+func (c condition) mentions(o operand) bool {
+	return slices.ContainsFunc(c, func(t conjunct) bool {
+		return t.tests != nil && t.operand.is(o) || slices.ContainsFunc(t.of, func(inner condition) bool { return inner.mentions(o) })
+	})
 }
 
 // is reports whether the operands name the same item.
@@ -116,7 +108,7 @@ func (o operand) is(other operand) bool { return o.key == other.key && o.path.Eq
 // about returns the conjuncts of c that test o.
 func (c condition) about(o operand) (found condition) {
 	for _, t := range c {
-		if t.of == nil && t.operand.is(o) {
+		if t.tests != nil && t.operand.is(o) {
 			found = append(found, t)
 		}
 	}

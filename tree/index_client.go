@@ -1,15 +1,22 @@
 package tree
 
-import "slices"
+import (
+	"iter"
+	"slices"
+	"sync"
+)
 
 // An untrusted query pays for the children that it visits, but not for its searches in an index. It therefore uses
 // an index only in a map that it evaluates once, and only for a limited number of values.
 
-// maxIndexedValues limits the combinations of the values in the "in" tests of an index's fields.
+// maxIndexedValues limits the combinations of the values in the "in" tests of an index's fields, summed over the alternatives of "or".
 const maxIndexedValues = 1024
 
 // rangeMemory covers one indexRange in a growing slice, and its indexWalk.
 const rangeMemory = 1 << 10
+
+// seenMemory is a key in the set with which a union avoids duplicates, while that set grows.
+const seenMemory = 96
 
 // ChooseIndexes returns the indexes that [Query.Evaluate] can use for q: those of a collection that q filters or sorts at its
 // own path or in a named field below it. It calls all for the available indexes, at most once, and only if q has such a map.
@@ -19,56 +26,78 @@ func (q Query) ChooseIndexes(all func() []Index) (chosen []Index) {
 	if !q.shape.searches() {
 		return nil
 	}
-	for _, x := range all() {
-		if x.record == nil || !x.query.at.HasPrefix(q.at) {
-			continue
+	all = sync.OnceValue(all)
+	q.shape.eachNamedSearch(q.at, func(p Path, s *selection) {
+		for _, x := range all() {
+			x = x.forMap(p)
+			if x.record != nil && x.path().Equal(p) && x.mayServe(s) && x.combinations(s, maxIndexedValues) <= maxIndexedValues {
+				x.only = s
+				chosen = append(chosen, x)
+			}
 		}
-		s := q.shape.selectionAt(x.query.at[len(q.at):])
-		if s != nil && x.mayServe(s) && x.combinations(s) <= maxIndexedValues {
-			x.only = s
-			chosen = append(chosen, x)
-		}
-	}
+	})
 	return chosen
 }
 
-// searches reports whether s, which may be nil, or one of its named fields at any depth filters or sorts.
-func (s *shape) searches() bool {
-	if s == nil {
-		return false
+// eachNamedSearch is like eachSearch, but only for s and its named fields at any depth.
+func (s *shape) eachNamedSearch(p Path, visit func(p Path, which *selection)) {
+	if s.selection.searches() {
+		visit(p, s.selection)
 	}
-	return s.selection != nil && (s.selection.where != nil || s.selection.ordered()) ||
-		slices.ContainsFunc(s.fields, func(f field) bool { return f.shape.searches() })
+	for _, f := range s.fields {
+		if f.key != anchorKey && f.shape.searches() {
+			f.shape.eachNamedSearch(p.Child(f.key), visit)
+		}
+	}
 }
 
-// selectionAt returns the selection of the shape that the named fields on p lead to, or nil. The receiver may be nil.
-func (s *shape) selectionAt(p Path) *selection {
-	switch {
-	case s == nil:
-		return nil
-	case len(p) == 0:
-		return s.selection
-	}
-	i := slices.IndexFunc(s.fields, func(f field) bool { return f.key == p[0] })
-	if i < 0 {
-		return nil
-	}
-	return s.fields[i].shape.selectionAt(p[1:])
-}
-
-// combinations returns for how many combinations of values a scan of x for s may search. It stops counting beyond maxIndexedValues.
-func (x Index) combinations(s *selection) int {
+// combinations returns for how many combinations of values the scans of x for s and its alternatives may search. It stops
+// counting beyond most.
+func (x Index) combinations(s *selection, most int) int {
 	count := 1
 	for _, o := range x.fields() {
 		values, _, _ := s.where.about(o.by).equality()
-		count = min(count*max(len(values), 1), maxIndexedValues+1)
+		count = min(count*max(len(values), 1), most+1)
+	}
+	for part := range s.alternatives() {
+		if count > most {
+			break
+		}
+		count += x.combinations(part, most-count)
 	}
 	return count
 }
 
+// alternatives iterates over the selections for the alternatives of each "or" in s.
+func (s *selection) alternatives() iter.Seq[*selection] {
+	return func(yield func(*selection) bool) {
+		for _, t := range s.where {
+			for _, where := range t.of {
+				if t.word == wordOr && !yield(s.alternative(where)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// unsorted returns how many children the scans of x for s and its alternatives have. It omits those that are too long to be used.
+func (x Index) unsorted(s *selection) (n int) {
+	if x.mayServe(s) {
+		n = x.scan(nil, s).size
+	}
+	if n >= x.state.list.length() {
+		n = 0
+	}
+	for part := range s.alternatives() {
+		n += x.unsorted(part)
+	}
+	return min(n, x.state.list.length())
+}
+
 // collectionIn returns the indexed item of t, or nil if it is missing or a leaf.
 func (x Index) collectionIn(t *Tree) *record {
-	r := t.root.descend(x.query.at)
+	r := t.root.descend(x.path())
 	if r == nil || r.isLeaf() {
 		return nil
 	}
@@ -97,14 +126,20 @@ func (x Index) useMemory(t *Tree, b *scratchBound) int64 {
 	if r == nil {
 		return 0
 	}
-	changes, few := x.changes(r)
+	x, changes, few := x.basis(r)
 	if !few {
 		return 0
 	}
-	entries := int64(changes) * (x.query.shape.selection.entryMemory() + recordMemory + b.longest)
-	bytes := entries + min(int64(changes)*movedMemory, x.state.size.structure) + int64(x.combinations(x.only))*rangeMemory
-	if x.only.ordered() {
-		return bytes // b covers sorting all children
+	bytes := x.movesMemory(changes, b.longest) + int64(x.combinations(x.only, maxIndexedValues))*rangeMemory
+	size := int64(0)
+	if !x.only.ordered() { // otherwise b covers sorting all children
+		size += rankedMemory
 	}
-	return bytes + b.cost(int64(x.scan(nil, x.only).size+changes), rankedMemory)
+	if slices.ContainsFunc(x.only.where, func(t conjunct) bool { return t.word == wordOr }) {
+		size += seenMemory
+	}
+	if size == 0 {
+		return bytes
+	}
+	return bytes + b.cost(int64(x.unsorted(x.only)+changes), size)
 }

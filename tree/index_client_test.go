@@ -122,7 +122,7 @@ func TestEvaluateMemoryCoversTheUseOfAnIndex(t *testing.T) {
 	const records = 20_000
 	tr := numbered(t, records)
 	all := indexesOf(t, tr, Path{"a"}, []string{"n"})
-	q := query(t, `{"a":{"_":"$count","where":{"n":{"<":4900}}}}`)
+	q := query(t, `{"a":{"_":"$key","where":{"n":{"<":4900}}}}`)
 	indexes := q.ChooseIndexes(all)
 	base, probe := int64(liveHeap()), &heapProbe{Context: t.Context()}
 	must(t, q.Evaluate(probe, tr, records, indexes...).Err())

@@ -101,6 +101,20 @@ func (m *Matcher[T]) Concerned(w Write, yield func(T)) {
 	}
 }
 
+// Containing calls yield with the value of every result that reads the item at p and its descendants, also
+// through an ancestor.
+func (m *Matcher[T]) Containing(p Path, yield func(T)) {
+	node := &m.root
+	node.yield(yield, false)
+	for _, key := range p {
+		node = node.children[key]
+		if node == nil {
+			return
+		}
+		node.yield(yield, false)
+	}
+}
+
 // yield yields the results registered at n: all of them if the item itself changed, and otherwise
 // only those that read its descendants.
 func (n *matchNode[T]) yield(yield func(T), includeSelf bool) {

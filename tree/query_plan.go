@@ -1,68 +1,185 @@
 package tree
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 )
 
-// scan is one way to visit every child that a selection may select.
+// This file chooses the candidates of a selection, for searches, queries and watches alike.
+
+// scan is one way to visit every child that a selection may select. The zero scan stands for none.
 type scan struct {
 	items  iter.Seq2[Path, *record]
 	size   int  // an upper bound on the number of items
 	sorted bool // the items are in result order
+	// tight reports that an index has applied the whole filter, so that hardly any item is visited in vain.
+	tight bool
+	// count, if not nil, returns how many items pass the filter, without visiting most of them.
+	count func() int
+}
+
+// narrower returns the scan with fewer items.
+func (a scan) narrower(b scan) scan {
+	if a.items == nil || b.items != nil && (b.size < a.size || b.size == a.size && b.count != nil && a.count == nil) {
+		return b
+	}
+	return a
 }
 
 // indexGain is the factor by which a scan must reduce the candidates to be worth sorting them.
 const indexGain = 4
 
-// maxMerged is the number of ranges beyond which merging all their children can cost more than a scan in key order.
-const maxMerged = 4
+// plan is the best scans for one selection on one item.
+type plan struct {
+	// inOrder is the narrowest scan in result order, and narrowest the narrowest other one.
+	inOrder, narrowest scan
+	// total is the number of all candidates. For a pattern, it is right only if an index has told it.
+	total int
+}
+
+// takesShortcuts reports whether e may skip candidates of s. Replicas decide by the work of a limited evaluation, so theirs
+// takes no shortcut. No replica evaluates a selection that runs backwards.
+func (e *evaluation) takesShortcuts(s *selection) bool {
+	switch {
+	case e == nil:
+		return false
+	case !e.limited || e.indexes != nil || s.backwards:
+		return true
+	}
+	return e.capped && s.match != nil || (e.capped || e.local) && s.where.mentions(operand{key: true})
+}
+
+// plan compares the key order, the keys that the filter names and the indexes of e.
+func (s *selection) plan(e *evaluation, r *record) plan {
+	p := plan{inOrder: scan{size: r.contents.len()}, total: r.contents.len()}
+	switch {
+	case s.ordered():
+	case s.match != nil:
+		p.inOrder = scan{items: s.matchesInOrder(e, r), size: p.total, sorted: true}
+	default:
+		p.inOrder = s.keyScan(e, r)
+	}
+	for _, x := range e.indexes {
+		if s.match != nil && sameRecord(x.record, r) && x.mayServe(s) {
+			p.total = x.state.list.length()
+			p.inOrder.size = p.total
+		}
+	}
+	for found := range s.scans(e, r, p.total) {
+		if found.sorted {
+			p.inOrder = p.inOrder.narrower(found)
+		} else {
+			p.narrowest = p.narrowest.narrower(found)
+		}
+	}
+	return p
+}
+
+// scans iterates over the scans that the filter or an index offers. They can be zero. A union of more than most items is.
+func (s *selection) scans(e *evaluation, r *record, most int) iter.Seq[scan] {
+	return func(yield func(scan) bool) {
+		more := yield(s.namedKeys(e, r))
+		for _, x := range e.indexes {
+			more = more && (!sameRecord(x.record, r) || !x.mayServe(s) || yield(x.scan(e, s)))
+		}
+		for _, t := range s.where {
+			more = more && (t.word != wordOr || yield(s.union(e, r, t, most)))
+		}
+	}
+}
+
+// alternative returns the selection for one alternative of an "or" in s. It keeps the other tests of s, which may
+// lead an index of several fields.
+func (s *selection) alternative(where condition) *selection {
+	tests := slices.DeleteFunc(slices.Clone(s.where), func(t conjunct) bool { return t.tests == nil })
+	return &selection{match: s.match, where: append(tests, where...), limit: noLimit, partOf: cmp.Or(s.partOf, s)}
+}
+
+// union returns the children that may satisfy the "or" t, if each alternative has a scan, and these have fewer than most items.
+func (s *selection) union(e *evaluation, r *record, t conjunct, most int) (all scan) {
+	parts := make([]scan, 0, min(len(t.of), most))
+	for _, where := range t.of {
+		if len(parts) >= most || !e.step(len(s.where)+len(where)) {
+			return scan{}
+		}
+		var part scan
+		for found := range s.alternative(where).scans(e, r, most-all.size) {
+			part = part.narrower(found)
+		}
+		all.size += part.size
+		if part.items == nil || all.size >= most {
+			return scan{}
+		}
+		parts = append(parts, part)
+	}
+	all.items = func(yield func(Path, *record) bool) {
+		seen := make(map[string]bool)
+		for _, part := range parts {
+			for path, child := range part.items {
+				if !seen[child.key] && !yield(path, child) {
+					return
+				}
+				seen[child.key] = true
+			}
+		}
+	}
+	return all
+}
 
 // source returns the candidates of s, and reports whether they are already in result order. The
 // candidates are nil if they are all items, and have to be sorted.
 func (s *selection) source(e *evaluation, r *record) (items iter.Seq2[Path, *record], sorted bool) {
-	// Replicas decide by the work of a limited evaluation, so it takes no shortcut. Only a capped one is a client's.
-	// No replica evaluates a selection that runs backwards.
-	if e == nil || e.limited && e.indexes == nil && (s.match == nil || !e.capped) && !s.backwards {
+	if !e.takesShortcuts(s) {
 		if s.ordered() {
 			return nil, false
 		}
 		return s.items(e, r), true
 	}
-	inOrder, narrowest := scan{size: r.contents.len()}, scan{}
-	switch {
-	case s.ordered():
-	case s.match != nil:
-		inOrder = scan{items: s.matchesInOrder(e, r), sorted: true}
-	default:
-		inOrder = s.keyScan(e, r)
-	}
-	total, counted := r.contents.len(), false
-	for _, x := range e.indexes {
-		if !sameRecord(x.record, r) || !x.mayServe(s) {
-			continue
-		}
-		if s.match != nil && !counted { // only an index knows how many items match
-			total, counted = x.state.list.length(), true
-			inOrder.size = total
-		}
-		found, best := x.scan(e, s), &narrowest
-		if found.sorted {
-			best = &inOrder
-		}
-		if best.items == nil || found.size < best.size {
-			*best = found
-		}
-	}
-	_, wanted := s.window(total)
-	switch n := int64(narrowest.size); {
-	case narrowest.items == nil || narrowest.size > inOrder.size/indexGain:
-		return inOrder.items, inOrder.sorted
-	case inOrder.sorted && s.limit != noLimit && int64(wanted)*int64(inOrder.size) < n*n:
+	p := s.plan(e, r)
+	_, wanted := s.window(p.total)
+	switch n := int64(p.narrowest.size); {
+	case p.narrowest.items == nil || p.narrowest.size > p.inOrder.size/indexGain:
+		return p.inOrder.items, p.inOrder.sorted
+	case p.inOrder.sorted && s.limit != noLimit && int64(wanted)*int64(p.inOrder.size) < n*n:
 		// If the matches are spread evenly, the page is full before n children have been visited.
-		return s.withFallback(e, wanted, inOrder, narrowest), true
+		return s.withFallback(e, wanted, p.inOrder, p.narrowest), true
 	}
-	return narrowest.items, false
+	return p.narrowest.items, false
+}
+
+// anyOrder returns a scan for a caller that needs no order, or the zero scan if visiting all items is as fast.
+func (s *selection) anyOrder(e *evaluation, r *record) scan {
+	if s == nil || s.where == nil || !e.takesShortcuts(s) {
+		return scan{}
+	}
+	p := (&selection{match: s.match, where: s.where, limit: noLimit, partOf: cmp.Or(s.partOf, s)}).plan(e, r)
+	best := p.inOrder.narrower(p.narrowest)
+	if best.size > p.total/2 {
+		best.items = nil // the children lie in memory in key order
+	}
+	return best
+}
+
+// counted returns the number of selected children of r, and false if only the selection itself can tell that.
+func (s *selection) counted(e *evaluation, r *record) (n int, ok bool) {
+	best := s.anyOrder(e, r)
+	switch {
+	case best.count != nil && s.after == nil:
+		n = best.count()
+	case best.items == nil:
+		return 0, false
+	default:
+		var unused candidate
+		for path, item := range best.items {
+			n += boolOrder(s.selects(e, path, item, &unused))
+			if s.limit != noLimit && n-s.offset >= s.limit {
+				break
+			}
+		}
+	}
+	from, to := s.window(n)
+	return to - from, true
 }
 
 // wanted returns how many selected children of r it takes to fill the window.
@@ -73,22 +190,28 @@ func (s *selection) wanted(r *record) int {
 
 // withFallback follows inOrder until that has cost as much as all of narrow, and then continues with the
 // sorted remainder of narrow. Matches that are far from the start thus at most double the cost.
-// wanted is how many selected children fill the window.
+// wanted is how many selected children fill the window. inOrder may yield nil for a step that has found no child.
 func (s *selection) withFallback(e *evaluation, wanted int, inOrder, narrow scan) iter.Seq2[Path, *record] {
 	return func(yield func(Path, *record) bool) {
-		visited := 0
+		visited, last := 0, candidate{}
 		for path, child := range inOrder.items {
-			if !yield(path, child) {
-				return
+			if child != nil {
+				if !yield(path, child) {
+					return
+				}
+				last.path, last.record = path, child
 			}
 			if visited++; visited < narrow.size {
 				continue
 			}
 			rest := *s
 			rest.offset, rest.limit = 0, wanted
-			// A walk of a pattern can begin with items that precede the cursor.
-			if last := s.candidate(e, path, child); s.isAfter(last, chronological) {
-				rest.resume(last)
+			if last.record != nil {
+				last = s.candidate(e, last.path, last.record)
+				// A walk of a pattern can begin with items that precede the cursor.
+				if s.isAfter(last, chronological) {
+					rest.resume(last)
+				}
 			}
 			for _, c := range rest.sorted(e, narrow.items, 0, false) {
 				if !yield(c.path, c.record) {
@@ -103,155 +226,4 @@ func (s *selection) withFallback(e *evaluation, wanted int, inOrder, narrow scan
 // resume makes c the cursor of s, which must have no repeated sort fields.
 func (s *selection) resume(c candidate) {
 	s.last, s.after = c, append(slices.Clip(c.by), StringValue(c.record.key))
-}
-
-// scan returns the children in x that may satisfy s. Equalities on the leading fields split the index into
-// ranges, and the tests of the next field narrow those. If each range is in the order of s, they are merged.
-func (x Index) scan(e *evaluation, s *selection) scan {
-	ranges := []indexRange{{list: x.state.list, to: x.state.list.length()}}
-	fields, order := x.fields(), s.order
-	// The index is sorted by stored values, which says nothing about strings that a typed search converts,
-	// or about keys in another case.
-	unordered := func(o operand) bool {
-		if !o.indexed(x.state.list.root, len(x.fields())-len(fields)) {
-			return true
-		}
-		if own := o.ownOrder(); own != nil {
-			return !own.sorts(x.state.list.root, len(x.fields())-len(fields))
-		}
-		return o.view != nil && o.view.convert != nil && slices.ContainsFunc(ranges, indexRange.hasStrings)
-	}
-	for len(fields) > 0 {
-		where := slices.DeleteFunc(s.where.about(fields[0].by), func(t conjunct) bool { return unordered(t.operand) })
-		values, _, equality := where.equality()
-		if len(ranges) > 1 && len(values) > x.state.list.length()/len(ranges) {
-			where, equality = nil, false // more searches than children
-		}
-		var parts []indexRange
-		for _, r := range ranges {
-			parts = append(parts, r.narrow(where)...)
-		}
-		if ranges = parts; !equality {
-			break
-		}
-		for i := range ranges {
-			ranges[i].column++
-		}
-		if len(order) == 1 && order[0].by.is(fields[0].by) {
-			order = nil // the field is constant in each range
-		}
-		fields = fields[1:]
-	}
-	byField := len(fields) == 1 && len(order) == 1 && order[0].by.is(fields[0].by) && !unordered(order[0].by)
-	found := scan{sorted: byField || len(fields)+len(order) == 0}
-	if len(ranges) > maxMerged && !s.ordered() && s.limit == noLimit {
-		found.sorted = false
-	}
-	for _, r := range ranges {
-		found.size += r.to - r.from
-	}
-	found.items = func(yield func(Path, *record) bool) {
-		visit := func(one *listEntry) bool { return e.spend(1) && yield(one.path, one.record) }
-		var walks []*indexWalk
-		for _, r := range ranges {
-			if found.sorted {
-				walks = append(walks, s.walk(r, byField && order[0].descending))
-			} else if w := (indexWalk{window: r.window()}); !w.drain(visit) {
-				return
-			}
-		}
-		s.merge(walks, visit)
-	}
-	return found
-}
-
-func (x indexRange) window() listWindow { return listWindow{x.list.cursor(x.from), x.to - x.from} }
-
-// indexWalk visits window from its start, and then rest from its end.
-type indexWalk struct {
-	window listWindow
-	rest   indexRange
-	// grouped visits the children of rest that have equal fields in ascending key order.
-	grouped bool
-	// head is the entry that a merge has taken and not yet visited, and sortsAs its candidate in the selection.
-	head    *listEntry
-	sortsAs candidate
-}
-
-// walk returns a walk over the children of x that follow the cursor, in result order.
-func (s *selection) walk(x indexRange, descending bool) *indexWalk {
-	follows := func(one *listEntry) bool { return s.isAfter(s.candidate(nil, one.path, one.record), chronological) }
-	w := &indexWalk{grouped: descending}
-	switch {
-	case s.after == nil && (descending || s.backwards):
-		w.rest = x
-	case s.backwards:
-		w.rest = x.part(x.from, x.search(func(one *listEntry) bool { return !follows(one) }))
-	case descending:
-		side := func(one *listEntry) int {
-			return s.compareFields(new(s.candidate(nil, one.path, one.record)), &s.last, chronological)
-		}
-		x.to = x.search(func(one *listEntry) bool { return side(one) < 0 })
-		if w.rest = x; x.from < x.to { // the cursor may be inside the last group
-			w.rest.to = x.lastGroup()
-			w.window = x.part(x.part(w.rest.to, x.to).search(follows), x.to).window()
-		}
-	default:
-		w.window = x.part(x.search(follows), x.to).window()
-	}
-	return w
-}
-
-// next returns the next child, or nil at the end.
-func (w *indexWalk) next() *listEntry {
-	if w.window.remaining == 0 {
-		if w.rest.from == w.rest.to {
-			return nil
-		}
-		start := w.rest.to - 1
-		if w.grouped {
-			start = w.rest.lastGroup()
-		}
-		w.window = w.rest.part(start, w.rest.to).window()
-		w.rest.to = start
-	}
-	child := w.window.entry()
-	w.window.skip(1)
-	return child
-}
-
-// drain visits the remaining children. It stops and returns false if visit does.
-func (w *indexWalk) drain(visit func(*listEntry) bool) bool {
-	for child := w.next(); child != nil; child = w.next() {
-		if !visit(child) {
-			return false
-		}
-	}
-	return true
-}
-
-// merge visits the children of all walks in result order, until visit returns false.
-func (s *selection) merge(walks []*indexWalk, visit func(*listEntry) bool) {
-	advance := func(w *indexWalk) (ended bool) {
-		w.head = w.next()
-		if w.head != nil {
-			w.sortsAs = s.candidate(nil, w.head.path, w.head.record)
-		}
-		return w.head == nil
-	}
-	lastFirst := func(a, b *indexWalk) int { return s.compare(b.sortsAs, a.sortsAs) }
-	walks = slices.DeleteFunc(walks, advance)
-	slices.SortFunc(walks, lastFirst)
-	for len(walks) > 0 {
-		w := walks[len(walks)-1]
-		switch walks = walks[:len(walks)-1]; {
-		case !visit(w.head):
-			return
-		case len(walks) == 0:
-			w.drain(visit)
-		case !advance(w):
-			at, _ := slices.BinarySearchFunc(walks, w, lastFirst)
-			walks = slices.Insert(walks, at, w)
-		}
-	}
 }

@@ -54,6 +54,7 @@ type fullResult struct {
 func newFullResult(q Query, root *record, work int) *fullResult {
 	var r fullResult
 	e := evaluation{root: root, meter: limit(work), followed: &r.followed, listed: &r.listed}
+	e.local = true
 	r.value, r.exists, r.err = e.limitedQuery(q)
 	r.followed = slices.Clone(distinctPaths(r.followed))
 	r.memory = r.value.containerMemory() + e.pathBytes + int64(len(r.followed))*followedMemory

@@ -356,15 +356,19 @@ func (r *Route) Indexed(t *Tree, indexes []Index) bool {
 	return r.narrowest(t.root.descend(r.at), indexes).items != nil
 }
 
-// narrowest returns the shortest scan of an index of parent that includes the entries on r, or the zero scan.
-func (r *Route) narrowest(parent *record, indexes []Index) (best scan) {
-	for _, x := range indexes {
-		if x.record == nil || !sameRecord(x.record, parent) || !x.mayServe(&r.terms) {
-			continue
-		}
-		if found := x.scan(nil, &r.terms); found.size <= x.state.list.length()/indexGain && (best.items == nil || found.size < best.size) {
-			best = found
-		}
+// narrowest returns the shortest scan of parent that includes the entries on r, or the zero scan if no index makes it short.
+func (r *Route) narrowest(parent *record, indexes []Index) scan {
+	if parent == nil || parent.isLeaf() {
+		return scan{}
+	}
+	e := &evaluation{indexes: r.terms.usable(r.at, parent, indexes)}
+	if e.indexes == nil {
+		return scan{}
+	}
+	p := r.terms.plan(e, parent)
+	best := p.inOrder.narrower(p.narrowest)
+	if best.size > p.total/indexGain {
+		return scan{}
 	}
 	return best
 }

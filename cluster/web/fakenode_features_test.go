@@ -60,7 +60,7 @@ func (fakeInternals) Node() *cluster.Node                                 { retu
 func (fakeInternals) Queues() *queuelayout.Host[cluster.Op]               { return nil }
 func (fakeInternals) Shared() *nodehook.Shared                            { return nil }
 func (fakeInternals) Queued(logger *slog.Logger) *slog.Logger             { return logger }
-func (fakeInternals) Indexes() []tree.Index                               { return nil }
+func (fakeInternals) Indexes(tree.Query) []tree.Index                     { return nil }
 func (fakeInternals) CheckNoLifetimes(tree.Path) error                    { return nil }
 func (fakeInternals) Imported(op cluster.Op) cluster.Op                   { return op }
 func (fakeInternals) RemovePlain(path tree.Path) cluster.Op               { return cluster.Remove(path) }

@@ -37,7 +37,7 @@ func (h *handler) query(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	result, err := h.evaluate(ctx, c, query, t, query.ChooseIndexes(nodehook.Open(h.node.Internals()).Indexes)...)
+	result, err := h.evaluate(ctx, c, query, t, query.ChooseIndexes(h.indexesFor(query))...)
 	if err != nil {
 		return err
 	}
@@ -121,4 +121,9 @@ func countTokens(query []byte) (tokens int) {
 		}
 	}
 	return tokens
+}
+
+// indexesFor returns a function that looks up the node's indexes for query.
+func (h *handler) indexesFor(query tree.Query) func() []tree.Index {
+	return func() []tree.Index { return nodehook.Open(h.node.Internals()).Indexes(query) }
 }

@@ -2,6 +2,7 @@ package watch
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"sync"
 
@@ -25,18 +26,46 @@ func (r *Registry) removeIndex(s *Subscriber) {
 	r.remove(s)
 }
 
-// Indexed returns the current tree and its indexes, or nil if there are no indexes. It waits for no watch.
+// IndexedAt returns the current tree and the indexes that may serve a search of the item at p, or nil if there
+// are no indexes at all. It waits for no watch, and its time does not depend on the indexes of other items.
+func (r *Registry) IndexedAt(p tree.Path) (*tree.Tree, []tree.Index) {
+	return r.indexes.indexed(func(*tree.Tree) iter.Seq2[tree.Path, bool] {
+		return func(yield func(tree.Path, bool) bool) { yield(p, false) }
+	})
+}
+
+// Indexed is like IndexedAt for all items.
 func (r *Registry) Indexed() (*tree.Tree, []tree.Index) {
-	r = r.indexes
+	return r.indexes.indexed(func(*tree.Tree) iter.Seq2[tree.Path, bool] {
+		return func(yield func(tree.Path, bool) bool) { yield(nil, true) }
+	})
+}
+
+// IndexedFor is like IndexedAt for all items that query searches.
+func (r *Registry) IndexedFor(query tree.Query) (*tree.Tree, []tree.Index) {
+	return r.indexes.indexed(query.Searched)
+}
+
+// indexed implements IndexedAt in the registry of the indexes. searched is like tree.Query.Searched.
+func (r *Registry) indexed(searched func(*tree.Tree) iter.Seq2[tree.Path, bool]) (t *tree.Tree, indexes []tree.Index) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.mu.indexes) == 0 {
 		return nil, nil
 	}
-	r.advanceLocked()
-	indexes := make([]tree.Index, len(r.mu.indexes))
-	for i, s := range r.mu.indexes {
-		indexes[i] = tree.IndexOf(s.query.last.Load(), r.mu.tree)
+	t = r.advanceLocked()
+	seen := make(map[*watchedQuery]bool)
+	add := func(q *watchedQuery) {
+		if !seen[q] {
+			seen[q], indexes = true, append(indexes, tree.IndexOf(q.last.Load(), t))
+		}
 	}
-	return r.mu.tree, indexes
+	for p, below := range searched(t) {
+		if below {
+			r.mu.matcher.Concerned(tree.Write{Path: p}, add)
+		} else {
+			r.mu.matcher.Containing(p, add)
+		}
+	}
+	return t, indexes
 }

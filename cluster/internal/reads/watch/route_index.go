@@ -34,7 +34,7 @@ func (r *Registry) narrowInTurn(ctx context.Context, rt *route) error {
 		return nil
 	}
 	defer x.opening.end()
-	t, indexes := r.Indexed()
+	t, indexes := r.IndexedAt(x.path)
 	t = cmp.Or(t, r.states.Tree())
 	if r.buildSlice(rt, t, candidates{indexes: indexes}) >= longScan {
 		if x.scans++; x.scans%scansPerIndex == 0 && x.scans >= x.axis.KeysPerEntry(t) {
