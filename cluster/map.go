@@ -71,9 +71,14 @@ func mapEntry[T any](m mapHandle, t *tree.Tree, key string, item tree.Item) (Ent
 	return entry, err
 }
 
-// Put creates or overwrites the entry for key. It blocks and returns as [Ref.Put] does.
+// Put stores the entry for key. It keeps the collections below a plain struct, and blocks and returns as [Ref.Put] does.
 func (m Map[T]) Put(ctx context.Context, key string, value T, conditions ...Condition) (uint64, error) {
 	return m.Ref(key).Put(ctx, value, conditions...)
+}
+
+// Overwrite is like [Map.Put], but replaces the whole entry, and so deletes the collections below it. See [Ref.Overwrite].
+func (m Map[T]) Overwrite(ctx context.Context, key string, value T, conditions ...Condition) (uint64, error) {
+	return m.Ref(key).Overwrite(ctx, value, conditions...)
 }
 
 // Insert creates the entry for key, and fails with [ErrExists] if it already

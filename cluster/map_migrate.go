@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/cluster/internal/writes/preserve"
+	"example.com/gstate/cluster/internal/writes/record"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -201,8 +202,11 @@ func (p *migration) plan(ctx context.Context, keys []string) (batch migrationBat
 		if !exists {
 			continue
 		}
-		stored := item.Value()
-		rewritten, unreadable, err := p.rewriteEntry(batch.recipes, key, stored)
+		stored := record.Writable(item, p.typ.Reflect(), state.Level)
+		if batch.recipes.needsWhole(key, stored) {
+			stored = record.Whole(item)
+		}
+		rewritten, unreadable, err := p.rewriteEntry(batch.recipes, key, stored.Value)
 		if unreadable != nil {
 			p.skip(key, unreadable)
 			continue
@@ -214,10 +218,11 @@ func (p *migration) plan(ctx context.Context, keys []string) (batch migrationBat
 		if err != nil {
 			return batch, nil, p.failed(key, err)
 		}
-		if !rewritten.Equal(stored) {
+		if !rewritten.Equal(stored.Value) {
 			path := p.entries.path.Child(key)
 			batch.keys = append(batch.keys, key)
-			batch.ops = append(batch.ops, Put(path, rewritten).If(Unmodified(path, item.Newest())))
+			unchanged := Condition{condition: stored.Unmodified(path, item, item.Newest())}
+			batch.ops = append(batch.ops, putRecord(path, stored, rewritten).If(unchanged))
 			size += rewritten.Size().Bytes
 		}
 	}
@@ -331,17 +336,22 @@ func (p *migration) writeOne(ctx context.Context, key string) error {
 	var decodeErr error
 	_, err := p.entries.node.updateItem(ctx, path, func(tx *Tx) error {
 		changed, decodeErr = false, nil
-		stored, exists := tx.Get(path)
+		stored, exists := tx.getRecord(path, p.typ.Reflect())
 		if !exists {
 			return nil
 		}
-		rewritten, unreadable, err := p.rewriteEntry(recipesIn(tx.state(), p.entries.path), key, stored)
-		if err != nil || unreadable != nil || rewritten.Equal(stored) {
+		recipes := recipesIn(tx.state(), p.entries.path)
+		if recipes.needsWhole(key, stored) {
+			whole, _ := tx.Get(path)
+			stored = record.Record{Value: whole}
+		}
+		rewritten, unreadable, err := p.rewriteEntry(recipes, key, stored.Value)
+		if err != nil || unreadable != nil || rewritten.Equal(stored.Value) {
 			decodeErr = unreadable
 			return err
 		}
 		changed = true
-		return tx.Put(path, rewritten)
+		return tx.Do(putRecord(path, stored, rewritten))
 	})
 	switch {
 	case err != nil:

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strconv"
 
+	"example.com/gstate/cluster/internal/writes/record"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
@@ -37,6 +38,15 @@ func (r mapRecipes) count(key string) (n int) {
 		n++
 	}
 	return n
+}
+
+// needsWhole reports whether only the other children can tell if an entry has data beside its recipes, because its fields have none.
+func (r mapRecipes) needsWhole(key string, stored record.Record) bool {
+	if !stored.Partial || r.count(key) == 0 {
+		return false
+	}
+	_, items := r.split(key, stored.Value)
+	return items.whole || stored.Value.Len() == 0
 }
 
 // recipeItems is the part of a value that belongs to recipes: the whole value, or parts of some children.

@@ -32,8 +32,19 @@ func (tx *Tx) readCondition(c fsm.Condition) {
 		tx.Query(c.Query)
 	default:
 		tx.sawFuture = tx.sawFuture || c.Revision > tx.committed
-		tx.readItem(c.Path, fsm.CondUnmodified)
+		tx.readItem(c.Path, readKindOf(c.Kind))
 	}
+}
+
+// readKindOf returns the weakest kind of read that determines the result of a condition.
+func readKindOf(kind fsm.ConditionKind) fsm.ConditionKind {
+	switch kind {
+	case fsm.CondExists, fsm.CondMissing:
+		return fsm.CondExists
+	case fsm.CondItemUnmodified, fsm.CondHeld:
+		return kind
+	}
+	return fsm.CondUnmodified
 }
 
 // readFailure adds what can have made an operation fail to the read set.
@@ -60,6 +71,9 @@ func (tx *Tx) readItem(path tree.Path, kind fsm.ConditionKind) {
 			tx.readBase(array, fsm.CondUnmodified)
 		}
 	}
+	if kind != fsm.CondUnmodified && (tx.mayBeKept(path) || kind == fsm.CondItemUnmodified && tx.keeping[path.String()]) {
+		kind = fsm.CondUnmodified
+	}
 	tx.readBase(path, kind)
 }
 
@@ -72,6 +86,8 @@ func (tx *Tx) readBase(path tree.Path, kind fsm.ConditionKind) {
 	} else if tx.followsPending() {
 		tx.readPending(path, item)
 		return
+	} else if kind == fsm.CondHeld {
+		c.Revision = item.Created()
 	}
 	tx.remember(readKey{c.Kind, path.String()}, c)
 }
@@ -187,9 +203,12 @@ func (tx *Tx) readKeys() []tree.Path {
 }
 
 // conflictKeys returns the keys at which any change fails a condition. It omits the function's queries,
-// because most writes among the queried items leave a result unchanged.
+// because most writes among the queried items leave a result unchanged, and the conditions that only a deletion fails.
 func (tx *Tx) conflictKeys() (keys []tree.Path) {
 	for _, key := range tx.order {
+		if key.kind == fsm.CondExists || key.kind == fsm.CondHeld {
+			continue
+		}
 		if key.kind != fsm.CondResult || tx.followsPending() {
 			keys = append(keys, turns.KeyOf(tx.reads[key]))
 		}

@@ -39,6 +39,8 @@ type Tx struct {
 	// moving lists the arrays whose elements the transaction has shifted. A read
 	// inside one depends on the whole original array.
 	moving []tree.Path
+	// keeping has the paths of the typed puts, which keep the collections below them.
+	keeping map[string]bool
 	// searchWork is the query work that Map.FindIn has spent.
 	searchWork int
 	// err collects the errors of invalid reads.
@@ -122,8 +124,9 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 // the first operation that fails, and returns an error that matches [ErrNotFound],
 // [ErrExists], [ErrWrongKind], [ErrInvalid] or [ErrTooLarge]. An operation's
 // conditions are evaluated on the view immediately, and can also fail with
-// [ErrConflict]. A failed operation changes nothing, but its path is added to the
-// read set.
+// [ErrConflict]. A condition adds only what it tests to the read set: [Exists] conflicts
+// with the item's deletion, but with no write below it. A failed operation changes nothing. If its conditions
+// held, its path is added to the read set.
 //
 // The view shows a provisional key for [Create]; the real key is in the [Result].
 // The effects of [KeepWhile] and [OnLeave] follow all operations of the
@@ -176,12 +179,15 @@ func (tx *Tx) do(op Op) error {
 	for _, condition := range command.Conditions {
 		tx.readCondition(condition)
 	}
-	if op.operation.Keeps == fsm.KeepRecipes {
-		tx.draft.FollowRecipes(tx.state())
+	if op.operation.Keeps.Any() {
+		tx.noteKeeping(&op.operation)
 	}
-	result, err := step.result(tx.draft.Apply(command), command)
+	answer := tx.draft.Apply(command)
+	result, err := step.result(answer, command)
 	if err != nil {
-		tx.readFailure(resolved.operation, err)
+		if answer.At == 0 || int(answer.At) > len(command.Conditions) { // the read of a condition covers its failure
+			tx.readFailure(resolved.operation, err)
+		}
 		return err
 	}
 	if op.declaration != nil {
@@ -212,5 +218,5 @@ func (tx *Tx) note(operation fsm.Operation, result Result) {
 	case fsm.OpAppend, fsm.OpUnion, fsm.OpDifference, fsm.OpRemoveAt:
 		tx.moving = append(tx.moving, operation.Path)
 	}
-	tx.changes = append(tx.changes, readset.Write{Kind: operation.Kind, Path: tx.written, Value: operation.Value})
+	tx.changes = append(tx.changes, readset.Write{Kind: operation.Kind, Path: tx.written, Value: operation.Value, Keeps: operation.Keeps.Any()})
 }

@@ -21,6 +21,10 @@ import (
 // null, unless T is a pointer, map, slice, interface or empty struct, or implements
 // json.Unmarshaler.
 //
+// A plain struct has no marshal or unmarshal method, and embeds neither [tree.Unknown] nor a map. Its fields
+// are the children of the item whose keys it declares, in any case. Collections, such as a [Map], may lie
+// beside those fields: reads do not copy them, and writes leave them alone. Any other T reads and writes its whole item.
+//
 // Values are encoded by [tree.ValueOf]. A write of a value that could not be
 // decoded again fails with [ErrInvalid], and the error names the field.
 //
@@ -42,7 +46,7 @@ func (r Ref[T]) Path() tree.Path { return r.item.clonePath() }
 
 // WithTTL returns a handle for the same item whose writes also start or renew the
 // item's lease, atomically: the item is deleted ttl after the last such write. This
-// applies to Put, Insert, Update, Upsert and their In and Ops forms, which fail with
+// applies to Put, Overwrite, Insert, Update, Upsert and their In and Ops forms, which fail with
 // [ErrInvalid] if ttl is not positive. See [Expire] for the precision of a TTL.
 //
 //	draft.WithTTL(30*time.Minute).Put(ctx, value)
@@ -130,35 +134,50 @@ func (r Ref[T]) GetFrom(t *tree.Tree) (Entry[T], error) {
 }
 
 // GetIn returns the value as the transaction sees it, and whether it exists. It
-// adds the item's whole subtree to the transaction's read set. The error matches
-// [ErrWrongKind] if the value cannot be decoded as a T.
+// adds the fields of a plain struct to the transaction's read set, and the whole subtree for any other T,
+// or below feature level 10. The error matches [ErrWrongKind] if the value cannot be decoded as a T.
 func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 	if r.item.invalid != nil {
 		return value, false, r.item.invalid
 	}
-	stored, exists := tx.Get(r.item.path)
+	stored, exists := tx.getRecord(r.item.path, reflect.TypeFor[T]())
 	if !exists {
 		return value, false, nil
 	}
-	if value, err = codec.Decode[T](stored); err != nil {
+	if value, err = codec.Decode[T](stored.Value); err != nil {
 		err = r.item.failed("read", tx.committed, err)
 	}
 	return value, true, err
 }
 
-// Put creates or overwrites the item, if all conditions hold. Stored fields that
-// value lacks are deleted, also those that another release of the service wrote, unless a [tree.Unknown] carries
-// them; [Ref.Update] and [Ref.Upsert] keep them. It blocks and returns as [Node.Put] does.
+// Put stores value, and creates the item if it is missing, if all conditions hold. It blocks and returns as [Node.Put] does.
 //
-// If T is a struct, Put keeps the queues and ID generators of package recipe inside the item, and does not lower a
-// generator's number. It fails with [ErrWrongKind] instead if value removes a map entry, or clears a field, that contains
-// a generator or tasks, or if T is no struct and value omits those. A value that carries a copy of a queue, as in a
-// [tree.Unknown], writes that copy, and fails if the copy lacks a task. Below feature level 10, Put deletes queues and generators.
+// If T is a plain struct (see [Ref]), Put keeps the objects with children that T does not declare, such as a [Map] below the
+// item. It cannot tell those from a map or struct that another release of the service stored. It deletes the other undeclared
+// children, such as a flag, a counter or an array; [Ref.Update] and [Ref.Upsert] keep them. To delete all, use [Ref.Overwrite].
+//
+// Any other T, such as a struct with a JSON method or a [tree.Unknown], replaces the whole item, so that item must not have
+// collections below it. A nil pointer replaces the whole item too.
+//
+// If T is any struct, Put keeps the queues and ID generators of package recipe inside the item, and does not lower a
+// generator's number. From feature level 10, it fails with [ErrWrongKind] if value removes a map entry, or clears a field, that
+// contains a generator or tasks, or if T is no struct and value omits those. A value that carries a copy of a queue, as in a
+// tree.Unknown, writes that copy, and fails if the copy lacks a task.
+//
+// Below feature level 10, a Put that keeps something counts as an operation for each field. In [OnLeave], or in a
+// [Transaction] with Else, the Put of a plain struct then always does, and deletes only the undeclared children that this node has.
 func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
 	return r.item.store(ctx, fsm.OpPut, reflect.TypeFor[T](), value, conditions)
 }
 
-// PutIn creates or overwrites the item as part of a transaction. It fails as
+// Overwrite is like [Ref.Put], but replaces the whole item, and so deletes the collections below it. Use it
+// for a tombstone, a reset or a reused key. Like [Node.Put], it fails with [ErrWrongKind] rather than delete a held lock,
+// an ID generator or the tasks of a queue; [Ref.Delete] removes those.
+func (r Ref[T]) Overwrite(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
+	return r.item.overwrite(ctx, reflect.TypeFor[T](), value, conditions)
+}
+
+// PutIn is like [Ref.Put], but runs as part of a transaction. It fails as
 // [Tx.Do] does.
 func (r Ref[T]) PutIn(tx *Tx, value T, conditions ...Condition) error {
 	return tx.Do(r.PutOps(value, conditions...)...)
@@ -177,7 +196,8 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 // error unchanged. Update fails with [ErrNotFound] if the item does not exist.
 //
 // Unlike [Node.Update], it takes a function and not a value to merge. It writes only what change
-// changed: stored fields that T lacks remain, and absent fields remain absent.
+// changed: stored fields that T lacks remain, and absent fields remain absent. If T is a plain struct
+// (see [Ref]), Update neither reads the collections below the item nor conflicts with their writes, from feature level 10.
 //
 // An element of an array that change edits is written whole. Embed [tree.Unknown] in its type, so that it
 // carries the fields that the type lacks. Otherwise an element that has such fields is recognized by equal content.

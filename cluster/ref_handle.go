@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/cluster/internal/writes/preserve"
+	"example.com/gstate/cluster/internal/writes/record"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -87,23 +88,27 @@ func (h itemHandle) store(ctx context.Context, kind fsm.OperationKind, typ refle
 	return result.Revision, err
 }
 
+// overwrite is like store for a put that keeps nothing.
+func (h itemHandle) overwrite(ctx context.Context, typ reflect.Type, value any, conditions []Condition) (uint64, error) {
+	result, err := h.node.Apply(ctx, h.withLease(h.encoded(fsm.OpPut, typ, value, conditions))...)
+	return result.Revision, err
+}
+
 // ops returns the write of value, which has the given type, followed by the handle's lease.
 func (h itemHandle) ops(kind fsm.OperationKind, typ reflect.Type, value any, conditions []Condition) []Op {
-	write := bareOp(kind, h.path).If(conditions...)
-	write.operation.Value, write.err = codec.EncodeAs(typ, value)
-	write.err = cmp.Or(h.invalid, write.err)
-	if kind == fsm.OpPut && isRecord(typ) {
-		write.operation.Keeps = fsm.KeepRecipes
+	write := h.encoded(kind, typ, value, conditions)
+	if kind == fsm.OpPut {
+		record.KeepCollections(&write.operation, typ)
 	}
 	return h.withLease(write)
 }
 
-// isRecord reports whether typ has fixed keys. A key that a map lacks was removed on purpose, and must not stay for the sake of a recipe.
-func isRecord(typ reflect.Type) bool {
-	if typ.Kind() == reflect.Pointer {
-		typ = typ.Elem()
-	}
-	return typ.Kind() == reflect.Struct && typ != reflect.TypeFor[tree.Value]()
+// encoded returns the operation that stores value, which has the given type.
+func (h itemHandle) encoded(kind fsm.OperationKind, typ reflect.Type, value any, conditions []Condition) Op {
+	write := bareOp(kind, h.path).If(conditions...)
+	write.operation.Value, write.err = codec.EncodeAs(typ, value)
+	write.err = cmp.Or(h.invalid, write.err)
+	return write
 }
 
 // withLease returns write, followed by the handle's lease.
@@ -119,11 +124,11 @@ func (h itemHandle) updateIn(tx *Tx, typ codec.Type, change func(any) (any, erro
 	if err := cmp.Or(h.invalid, tx.checkFirst(conditions)); err != nil {
 		return err
 	}
-	stored, exists := tx.Get(h.path)
+	stored, exists := tx.getRecord(h.path, typ.Reflect())
 	if !exists {
 		return h.failed("update", tx.committed, ErrNotFound)
 	}
-	value, err := typ.Decode(stored)
+	value, err := typ.Decode(stored.Value)
 	if err != nil {
 		return h.failed("update", tx.committed, err)
 	}
@@ -138,19 +143,21 @@ func (h itemHandle) updateIn(tx *Tx, typ codec.Type, change func(any) (any, erro
 	written, err := codec.EncodeAs(typ.Reflect(), value)
 	if err == nil {
 		reader := preserve.NewReader(typ, written, tree.ValueOf)
-		written, err = preserve.Merge(stored, known, written, reader.Type())
+		written, err = preserve.Merge(stored.Value, known, written, reader.Type())
 	}
 	if err != nil {
 		return h.failed("update", tx.committed, err)
 	}
-	return tx.Do(h.withLease(Put(h.path, written).If(conditions...))...)
+	return tx.Do(h.withLease(putRecord(h.path, stored, written).If(conditions...))...)
 }
 
 // upsertIn calls change with nil and false if the item is missing.
 func (h itemHandle) upsertIn(tx *Tx, typ codec.Type, change func(any, bool) (any, error), conditions []Condition) error {
-	if _, exists := tx.Get(h.path); exists {
+	_, exists := tx.draft.Get(h.path)
+	if exists {
 		return h.updateIn(tx, typ, func(value any) (any, error) { return change(value, true) }, conditions)
 	}
+	tx.readItem(h.path, fsm.CondUnmodified)
 	value, err := change(nil, false)
 	if err != nil {
 		return err

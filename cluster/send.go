@@ -7,7 +7,9 @@ import (
 
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/internal/writes/prepare"
+	"example.com/gstate/cluster/internal/writes/turns"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // A writer waits for its commit with every frame from Node.Decide to the outbox on its stack. With
@@ -43,14 +45,21 @@ func (n *Node) prepareAndSend(ctx context.Context, w *prepare.Write) (fsm.Answer
 	}
 	// A repeated request with an idempotency key must take the same steps, and a limit's rejection is not stored.
 	repeatable := len(w.Declarations) > 0 && idempotency.FromContext(ctx) == nil
-	for predictions, attempt := 1, 1; ; attempt++ {
+	for predictions, attempt, conflicts := 1, 1, 0; ; attempt++ {
 		prepared, err := n.prepareWrite(ctx, w)
 		if err != nil {
 			return fsm.Answer{}, err
 		}
 		answer, err := n.sendCommand(ctx, &prepared.Command)
+		outdated := err == nil && prepared.Outdated(answer)
 		answer = prepared.Original(answer)
 		switch full := answer.Code == fsm.CodeQuota && repeatable; {
+		case outdated: // the caller has set no such condition, so only ctx ends the attempts
+			ctxutil.Sleep(ctx, turns.Backoff(conflicts))
+			if ctx.Err() != nil {
+				return fsm.Answer{}, context.Cause(ctx)
+			}
+			conflicts, attempt = conflicts+1, attempt-1
 		case err == nil && predictions < maxOnceAttempts && w.Mispredicted(answer):
 			if err := w.Validate(n.applied.State()); err != nil { // other operations are skipped now
 				return fsm.Answer{}, err

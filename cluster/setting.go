@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/writes/codec"
+	"example.com/gstate/cluster/internal/writes/record"
 	"example.com/gstate/tree"
 )
 
@@ -171,12 +172,12 @@ func (s *Setting[T]) update() (state *settingState[T], report bool) {
 	}
 	state = s.stateOf(item, t.Revision(), last)
 	s.state.Store(state)
-	return state, state.err != nil && (last.err == nil || !item.Value().Equal(last.item.Value()))
+	return state, state.err != nil && (last.err == nil || !s.stored(item).Equal(s.stored(last.item)))
 }
 
 // stateOf evaluates the item of a revision. last is the state of an earlier revision.
 func (s *Setting[T]) stateOf(item tree.Item, revision uint64, last *settingState[T]) *settingState[T] {
-	value, err := s.evaluate(item.Value(), item.Exists())
+	value, err := s.evaluate(s.stored(item), item.Exists())
 	if err != nil {
 		value, err = s.lastGood(item, last), s.ref.failed("read setting", revision, err)
 	}
@@ -197,11 +198,16 @@ func (s *Setting[T]) lastGood(bad tree.Item, last *settingState[T]) T {
 			break
 		}
 		bad, _ = before.Get(s.ref.path)
-		if value, err := s.evaluate(bad.Value(), bad.Exists()); err == nil {
+		if value, err := s.evaluate(s.stored(bad), bad.Exists()); err == nil {
 			return value
 		}
 	}
 	return last.value
+}
+
+// stored returns what T reads of item.
+func (s *Setting[T]) stored(item tree.Item) tree.Value {
+	return record.Of(item, reflect.TypeFor[T]()).Value
 }
 
 // evaluate decodes and validates item, which may be missing.

@@ -43,7 +43,7 @@ func (s *Setting[T]) addCheck() {
 		state := last.Load()
 		if state == nil || state.item != item {
 			state = &settingState[T]{item: item}
-			_, state.err = s.evaluate(item.Value(), exists)
+			_, state.err = s.evaluate(s.stored(item), exists)
 			last.Store(state)
 		}
 		return state.err != nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"reflect"
 
 	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/cluster/internal/writes/preserve"
@@ -13,7 +14,7 @@ import (
 // Put stores value so that [Setting.Get] returns it, if all conditions hold. It stores every field, also those
 // that omitempty would leave to the default. It fails with [ErrInvalid] for a bad value, such as one
 // that Validate rejects, and for a nil embedded pointer that the default would fill in.
-// Otherwise it blocks and returns as [Ref.Put] does.
+// Otherwise it replaces the whole item, and blocks and returns, as [Ref.Overwrite] does.
 func (s *Setting[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
 	written, err := s.encode(value)
 	if err != nil {
@@ -24,7 +25,7 @@ func (s *Setting[T]) Put(ctx context.Context, value T, conditions ...Condition) 
 
 // Update atomically replaces the value with the result of change, which gets a copy of what [Setting.Get]
 // returns: the default if nothing is stored, and the last good value if the stored one is bad. Update stores
-// only the changed fields, so the others keep following the default. It overwrites a bad value completely.
+// only the changed fields, so the others keep following the default. It overwrites all fields of a bad value.
 // A slice that T's marshal methods list in a random order can count as changed; a set that is a Go map does not.
 //
 // Update fails with [ErrInvalid] if the result is a bad value. Otherwise it retries, blocks and
@@ -34,8 +35,8 @@ func (s *Setting[T]) Update(ctx context.Context, change func(T) (T, error), cond
 		if err := tx.checkFirst(conditions); err != nil {
 			return err
 		}
-		stored, exists := tx.Get(s.ref.path)
-		value, bad := s.evaluate(stored, exists)
+		stored, exists := tx.getRecord(s.ref.path, reflect.TypeFor[T]())
+		value, bad := s.evaluate(stored.Value, exists)
 		if bad != nil {
 			value = s.current().value
 		}
@@ -54,12 +55,12 @@ func (s *Setting[T]) Update(ctx context.Context, change func(T) (T, error), cond
 		}
 		written, err := s.encode(value)
 		if err == nil && bad == nil {
-			written, err = s.keepUnchanged(stored, known, written)
+			written, err = s.keepUnchanged(stored.Value, known, written)
 		}
 		if err != nil {
 			return s.ref.failed("update", tx.committed, err)
 		}
-		return tx.Put(s.ref.path, written, conditions...)
+		return tx.Do(putRecord(s.ref.path, stored, written).If(conditions...))
 	})
 	return result.Revision, err
 }

@@ -141,6 +141,7 @@ func TestMigrateRespectsWritesAfterItsRead(t *testing.T) {
 type obstacle struct {
 	Obstructed bool
 	Texts      []string
+	Edits      int `json:"edits"`
 }
 
 func TestMigrateFinishesTheOthersBeforeARecordThatItCannotWrite(t *testing.T) {

@@ -3,7 +3,6 @@ package writes
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"testing"
 	"time"
 
@@ -153,10 +152,7 @@ func TestTypedPutWorksThroughoutAnUpgrade(t *testing.T) {
 			r := newBusyRecord(t, v.Nodes[id])
 			scenarios.Must(r.Put(r.ctx, organization{id}))
 			scenarios.Must(0, r.leave(r.PutOps(organization{id})...))
-			item, _ := r.node.Tree().Get(r.Path())
-			if got, want := item.Value().String(), fmt.Sprintf(`{"Name":%q}`, id); got != want {
-				t.Errorf("beside the previous release, the record is %s, want %s", got, want)
-			}
+			r.expect(id + " Name ids queues")
 		}
 		v.Upgrade("c")
 		v.MustBeAt(uint64(fsm.KnownLevel))

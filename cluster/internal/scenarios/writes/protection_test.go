@@ -50,9 +50,10 @@ func TestLockInARecordSurvivesItsHoldersWrites(t *testing.T) {
 		mutex := scenarios.Must(recipe.NewMutex(node, path.Child("lock"), time.Minute))
 		held := scenarios.Must(mutex.Lock(ctx))
 
-		_, err := ref.Put(ctx, order{2}, held.Condition())
+		scenarios.Must(ref.Put(ctx, order{2}, held.Condition()))
+		_, err := ref.Overwrite(ctx, order{2}, held.Condition())
 		mustBeWrongKind(t, "a fenced put", err)
-		_, err = node.Transact(ctx, func(tx *cluster.Tx) error { return ref.PutIn(tx, order{2}) })
+		_, err = node.Transact(ctx, func(tx *cluster.Tx) error { return tx.Put(path, order{2}) })
 		mustBeWrongKind(t, "a transaction", err)
 		lock, _ := node.Tree().Get(path.Child("lock"))
 		for entry := range lock.Children() {

@@ -37,8 +37,12 @@ func (p *Prepared) Original(answer fsm.Answer) fsm.Answer {
 	if answer.Else {
 		from = p.otherwise
 	}
-	if at := failedIndex(answer, &p.Command); at >= 0 && at < len(from) {
-		answer.At = uint32(len(p.Command.Conditions) + from[at] + 1)
+	at := failedIndex(answer, &p.Command)
+	if at >= 0 && at < len(from) {
+		at = from[at]
+	}
+	if answer.At > 0 && at >= -p.guards {
+		answer.At = uint32(len(p.Command.Conditions) - p.guards + max(at, 0) + 1)
 	}
 	// The results of a rejected command describe a limit, and have no positions.
 	if count := min(len(answer.Results), len(from)); count > 0 && answer.Code == fsm.CodeOK {

@@ -35,6 +35,8 @@ type Prepared struct {
 	Adopts bool
 
 	then, otherwise origins
+	// guards is the number of conditions that follow those of the caller.
+	guards int
 }
 
 // Plain reports that the command needs no preparation at the given feature level.
@@ -75,8 +77,14 @@ func (w *Write) For(state *fsm.State) (Prepared, error) {
 	}
 	otherwise, err := p.rewrite(w.Command.Else, true)
 	command := w.Command
+	if state.Level < fsm.KeepLevel && err == nil {
+		l := newLowering(state, &command)
+		then, otherwise = l.branch(then), l.branch(otherwise)
+		command.Conditions = append(slices.Clip(command.Conditions), l.guards...)
+	}
 	command.Operations, command.Else = then.operations, otherwise.operations
-	return Prepared{Command: command, Adopts: p.adopts, then: then.origins, otherwise: otherwise.origins}, err
+	guards := len(command.Conditions) - len(w.Command.Conditions)
+	return Prepared{Command: command, Adopts: p.adopts, then: then.origins, otherwise: otherwise.origins, guards: guards}, err
 }
 
 // pass is the state of one preparation.
@@ -92,9 +100,6 @@ type pass struct {
 func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, err error) {
 	if len(operations) == 0 {
 		return sent, nil
-	}
-	if p.state.Level < fsm.KeepLevel {
-		operations = lowered(operations, p.state.Level)
 	}
 	sent.operations = make([]fsm.Operation, 0, len(operations))
 	duplicates := predictor{groups: p.groups, tree: p.state.Tree}
@@ -121,18 +126,4 @@ func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, er
 		protectEntries(p.state, sent.operations)
 	}
 	return sent, nil
-}
-
-// lowered returns a copy of operations for a cluster at a level below fsm.KeepLevel, without the fields that its
-// older members do not know.
-func lowered(operations []fsm.Operation, level fsm.Level) []fsm.Operation {
-	operations = slices.Clone(operations)
-	for i := range operations {
-		o := &operations[i]
-		o.Keeps, o.Leave = 0, lowered(o.Leave, level)
-		if level < fsm.ProtectLevel {
-			o.Protected, o.Spares = 0, 0
-		}
-	}
-	return operations
 }

@@ -25,6 +25,8 @@ type Write struct {
 	Kind  fsm.OperationKind
 	Path  tree.Path
 	Value tree.Value
+	// Keeps reports that a put may leave items alone that Value omits.
+	Keeps bool
 }
 
 // Inputs is what must be unchanged in the tree before the writes, in addition to the query's own result.
@@ -126,6 +128,10 @@ func (in *Inputs) add(at tree.Path, text []byte, writes []Write) error {
 	if json.Unmarshal(text, &s) != nil || string(s["_"]) == `"$at"` {
 		return nil // the result has whole values or leaves, which are all that a write depends on
 	}
+	if keepsChildren(writes, at) {
+		in.Subtrees = append(in.Subtrees, at)
+		return nil
+	}
 	children := writtenChildren(writes, at)
 	if len(children) == 0 {
 		return nil
@@ -201,6 +207,21 @@ func (s shape) withSortFields() json.RawMessage {
 	}
 	text, _ := json.Marshal(fields) // all members are valid JSON
 	return text
+}
+
+// keepsChildren reports whether a put of the item at may replace only some of its children. Which ones depends on
+// the content of all of them.
+func keepsChildren(writes []Write, at tree.Path) bool {
+	return slices.ContainsFunc(writes, func(w Write) bool {
+		if !w.Keeps || !at.HasPrefix(w.Path) {
+			return false
+		}
+		value := w.Value
+		for _, key := range at[len(w.Path):] { // a field can contain a recipe, which stays
+			value, _ = value.Get(key)
+		}
+		return value.Kind() == tree.Object
+	})
 }
 
 // writtenChildren returns the keys of the children of at that the writes change one by one. The value is false for

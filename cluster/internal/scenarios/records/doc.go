@@ -1,0 +1,2 @@
+// Package records tests the typed calls on a record that has collections below it.
+package records
