@@ -94,14 +94,6 @@ func indexesAt(node *Node, path tree.Path) (indexes []tree.Index) {
 	return indexes
 }
 
-// indexesOf returns all indexes of a node, which may be nil.
-func indexesOf(node *Node) (indexes []tree.Index) {
-	if node != nil {
-		_, indexes = node.watches.Indexed()
-	}
-	return indexes
-}
-
 // findInMap searches t, which has the committed writes up to revision.
 func findInMap[T any](m mapHandle, t *tree.Tree, revision uint64, search Search, indexes []tree.Index) (Page[T], error) {
 	if _, err := m.item(t); err != nil {

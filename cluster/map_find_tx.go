@@ -10,26 +10,36 @@ import (
 // commits only if the page still has the same keys and values, so it can enforce a rule such as "at most three
 // cards in a column". An entry that the transaction has written has the Revision 0. FindIn fails as Find does.
 //
-// A write to an entry that matches neither before nor afterwards does not conflict, except in these cases:
+// FindIn uses the node's indexes. At the commit, the members test only the entries that have changed since the transaction
+// began. A write to an entry that matches neither before nor afterwards does not conflict, except in these cases:
 //
 //   - The transaction has written that entry before the search.
 //   - The entry fails only a comparison that needs the field's Go type, such as a duration or a type with a
 //     Compare method. The members check the commit without that comparison.
-//   - The search follows a link, or the transaction's searches together visit more than half of
-//     [fsm.MaxQueryWork] items. Any change to the map then conflicts. The same holds if a field that the filter
-//     tests is, in any entry, a link to an item that the transaction has written. Other links do not matter.
-//   - An entry stores a field of the search under a key in another case. Any change to the map then conflicts,
-//     until [Map.Migrate] has run. If a concurrent write stores the first such key, the commit reads that field as missing.
+//   - The entry has a link, or stores a field of the search under a key in another case; see [Map.Migrate].
+//   - The number of changed entries, multiplied by the number of searches, is in the tens of thousands.
 //
 // With a Limit, a write to a match beyond the page can conflict too, because [Page.Next] depends on the next match.
 //
-// Every member repeats the filter at the commit, without an index, while other writes wait. For a large map, keep a
-// count or a lookup key instead. On a node that has just started, FindIn may wait for a leader,
-// for up to [Config.LeaderWait].
+// Every member repeats the filter on the whole map instead, without an index and while other writes wait, if the map
+// contains a link, if the keys that the transaction's searches find exceed 32 KiB, and until the last member has been
+// upgraded from v0.11.0. Any change to the map then conflicts if the searches together visit more than half of
+// [fsm.MaxQueryWork] items, follow a link, or meet a key in another case. If a concurrent write stores the first such key,
+// the commit reads that field as missing. Any change to the map also conflicts if the transaction has written more than
+// 1,024 of its entries before the search, or has more than [fsm.MaxOperations] reads.
+//
+// On a node that has just started, FindIn may wait for a leader, for up to [Config.LeaderWait].
 func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
-	view, indexes := m.entries.viewIn(tx)
-	query, subtrees := tree.FindReads[T](view, m.entries.path, search.inTree(), indexes...)
-	m.entries.addReads(tx, view, query, subtrees)
+	view, indexes := tx.draft.Tree(), indexesAt(m.entries.node, m.entries.path)
+	recorded := false
+	if tx.checksChanges(m.entries.path) {
+		searched, ok := tree.SearchedBy[T](view, m.entries.path, search.inTree(), indexes...)
+		recorded = ok && tx.readSearched(m.entries.path, searched)
+	}
+	if !recorded {
+		query, subtrees := tree.FindReads[T](view, m.entries.path, search.inTree(), indexes...)
+		m.entries.addReads(tx, view, query, subtrees)
+	}
 	page, err := findInMap[T](m.entries, view, tx.committed, search, indexes)
 	for i := range page.Entries {
 		if entry := &page.Entries[i]; entry.Revision > tx.committed {
@@ -37,17 +47,6 @@ func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
 		}
 	}
 	return page, err
-}
-
-// viewIn returns the transaction's view, and the indexes that may serve a search of the map in it.
-func (m mapHandle) viewIn(tx *Tx) (*tree.Tree, []tree.Index) {
-	view := tx.draft.Tree()
-	committed, _ := tx.base.Get(m.path)
-	item, _ := view.Get(m.path)
-	if item != committed { // indexes follow committed items only
-		return view, nil
-	}
-	return view, indexesOf(m.node)
 }
 
 // addReads adds the results of tree.FindReads for view to the transaction's read set.

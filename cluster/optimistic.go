@@ -176,6 +176,7 @@ func (c *optimisticCall) execute() (*Tx, error) {
 	began := time.Now()
 	failure := c.run(tx)
 	c.next.Took = time.Since(began)
+	tx.fitSearches()
 	if failure == nil && tx.err != nil { // an invalid read
 		failure = &Error{Operation: "transaction", Err: tx.err}
 	}

@@ -202,14 +202,14 @@ func (tx *Tx) readKeys() []tree.Path {
 	return keys
 }
 
-// conflictKeys returns the keys at which any change fails a condition. It omits the function's queries,
+// conflictKeys returns the keys at which any change fails a condition. It omits the function's queries and searches,
 // because most writes among the queried items leave a result unchanged, and the conditions that only a deletion fails.
 func (tx *Tx) conflictKeys() (keys []tree.Path) {
 	for _, key := range tx.order {
 		if key.kind == fsm.CondExists || key.kind == fsm.CondHeld {
 			continue
 		}
-		if key.kind != fsm.CondResult || tx.followsPending() {
+		if key.kind != fsm.CondResult && key.kind != fsm.CondSearched || tx.followsPending() {
 			keys = append(keys, turns.KeyOf(tx.reads[key]))
 		}
 	}

@@ -43,6 +43,8 @@ type Tx struct {
 	keeping map[string]bool
 	// searchWork is the query work that Map.FindIn has spent.
 	searchWork int
+	// searchBytes is the size of the conditions of the kind fsm.CondSearched.
+	searchBytes searchBytes
 	// err collects the errors of invalid reads.
 	err error
 }
