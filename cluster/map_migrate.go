@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// MigrateResult reports what a call of [Map.Migrate] has done.
+// MigrateResult reports what a call of [Map.Migrate] or [Group.Migrate] has done.
 type MigrateResult struct {
 	// Changed is the number of entries that the call has rewritten. It excludes the
 	// entries of a last write that failed with ErrOutcomeUnknown.
@@ -22,7 +22,7 @@ type MigrateResult struct {
 	// Unreadable is the number of entries that could not be decoded, or whose result had no place for
 	// a recipe inside them. They were left as they are.
 	Unreadable int
-	// UnreadableKeys has the keys of up to 1,000 of those entries. Map.All reports them all.
+	// UnreadableKeys has the keys of up to 1,000 of those entries. All reports them all.
 	UnreadableKeys []string
 }
 
@@ -74,103 +74,74 @@ func (m Map[T]) Migrate(ctx context.Context, change func(T) (T, error)) (Migrate
 }
 
 func (m mapHandle) migrate(ctx context.Context, typ codec.Type, change func(any) (any, error)) (MigrateResult, error) {
-	pass := migration{entries: m, typ: typ, change: change}
-	err := pass.run(ctx)
-	if err == nil && pass.decodeErr != nil {
-		err = fmt.Errorf("could not decode %d of the entries, such as: %w", pass.result.Unreadable, pass.decodeErr)
-	}
-	return pass.result, err
+	pass := migration{entries: m, group: tree.ChildrenOf(m.path), typ: typ, change: change}
+	return pass.run(ctx)
 }
 
 // migration is the state of one call of Migrate. It takes the node's current tree for each batch,
 // because one tree for the whole pass would keep the old form of every entry in memory.
 type migration struct {
+	// entries is the Map, or else a handle for the root of the Group.
 	entries mapHandle
+	group   tree.Group
+	inGroup bool
 	typ     codec.Type
 	change  func(any) (any, error)
 	result  MigrateResult
 	// decodeErr is the error of the first unreadable entry.
 	decodeErr error
-	// postponed has the keys of the entries that were contended or too large in a batch of their own.
-	postponed []string
+	// queued has the entries that the walk has found for the next batch.
+	queued []tree.Path
+	// postponed has the entries that were contended or too large in a batch of their own.
+	postponed []tree.Path
 	// sorts reports that the type has put a stored list into a fixed order. Telling that from a random order takes
 	// hundreds of round trips, so the rest of the pass writes every entry whose order differs.
 	sorts bool
 }
 
-func (p *migration) run(ctx context.Context) error {
-	t, err := p.entries.node.readFor(ctx, p.entries.path)
+func (p *migration) run(ctx context.Context) (MigrateResult, error) {
+	err := p.makePass(ctx)
+	if err == nil && p.decodeErr != nil {
+		err = fmt.Errorf("could not decode %d of the entries, such as: %w", p.result.Unreadable, p.decodeErr)
+	}
+	return p.result, err
+}
+
+func (p *migration) makePass(ctx context.Context) error {
+	_, err := p.entries.node.readFor(ctx, p.entries.path)
 	if err != nil {
 		return err
 	}
-	parent, err := p.entries.item(t)
-	if err != nil || parent.Len() == 0 {
+	err = p.walk(ctx, p.entries.path)
+	if err != nil {
 		return err
 	}
-	// The pass ends at the key that is now the last, so that a busy producer cannot prolong it.
-	last := childKeys(parent, parent.Len()-1, parent.Len())[0]
-	for from := 0; ; {
-		keys := childKeys(parent, from, min(from+migrateBatchEntries, positionAfter(parent, last)))
-		if len(keys) == 0 {
-			return p.writePostponed(ctx)
-		}
-		if err := p.migrate(ctx, keys); err != nil {
-			return err
-		}
-		if parent, err = p.current(); err != nil {
-			return err
-		}
-		from = positionAfter(parent, keys[len(keys)-1])
-	}
-}
-
-// current returns the map's item in the node's local state.
-func (p *migration) current() (tree.Item, error) {
-	t, err := p.entries.node.ReadLocal()
+	err = p.flush(ctx)
 	if err != nil {
-		return tree.Item{}, err
+		return err
 	}
-	return p.entries.item(t)
+	return p.writePostponed(ctx)
 }
 
-// childKeys returns the keys of the children at the positions in [from, to).
-func childKeys(parent tree.Item, from, to int) (keys []string) {
-	for key := range parent.ChildrenFrom(from) {
-		if from+len(keys) >= to {
-			break
-		}
-		keys = append(keys, key)
-	}
-	return keys
-}
-
-// positionAfter returns the position of the first child whose key sorts after key.
-func positionAfter(parent tree.Item, key string) int {
-	if _, exists := parent.Child(key); exists {
-		return parent.Position(key) + 1
-	}
-	return parent.Position(key)
-}
-
-// migrate rewrites the entries with the given keys.
-func (p *migration) migrate(ctx context.Context, keys []string) error {
-	for len(keys) > 0 {
-		batch, rest, err := p.plan(ctx, keys)
+// migrate rewrites the entries with the given paths.
+func (p *migration) migrate(ctx context.Context, paths []tree.Path) error {
+	for len(paths) > 0 {
+		batch, rest, err := p.plan(ctx, paths)
 		if err != nil {
 			return err
 		}
 		if err := p.write(ctx, batch); err != nil {
 			return err
 		}
-		keys = rest
+		paths = rest
 	}
 	return nil
 }
 
-// migrationBatch has a conditional operation for each key.
+// migrationBatch has a conditional operation for each path.
 type migrationBatch struct {
-	keys []string
-	ops  []Op
+	paths []tree.Path
+	ops   []Op
 	// recipes are those from which the batch was planned.
 	recipes mapRecipes
 }
@@ -178,49 +149,48 @@ type migrationBatch struct {
 // missesRecipe reports whether an entry has got a recipe since the batch was planned. The conditions notice
 // a recipe that writes an item, but not a declaration that only adopts one.
 func (b migrationBatch) missesRecipe(state fsm.State) bool {
-	now := recipesIn(state, b.recipes.path)
-	return slices.ContainsFunc(b.keys, func(key string) bool { return now.count(key) > b.recipes.count(key) })
+	now := recipesIn(state, b.recipes.entries)
+	return slices.ContainsFunc(b.paths, func(path tree.Path) bool { return now.count(path) > b.recipes.count(path) })
 }
 
-// plan returns a batch for the first keys, and the keys that did not fit.
-func (p *migration) plan(ctx context.Context, keys []string) (batch migrationBatch, rest []string, err error) {
+// plan returns a batch for the first paths, and the paths that did not fit.
+func (p *migration) plan(ctx context.Context, paths []tree.Path) (batch migrationBatch, rest []tree.Path, err error) {
 	state := p.entries.node.applied.State()
-	parent, err := p.entries.item(state.Tree)
+	err = p.checkKind(state.Tree)
 	if err != nil {
 		return batch, nil, err
 	}
-	batch.recipes = recipesIn(state, p.entries.path)
+	batch.recipes = recipesIn(state, p.group)
 	size := 0
-	for i, key := range keys {
+	for i, path := range paths {
 		if size >= migrateBatchBytes {
-			return batch, keys[i:], nil
+			return batch, paths[i:], nil
 		}
 		if ctx.Err() != nil {
-			return batch, nil, p.failed(key, context.Cause(ctx))
+			return batch, nil, p.failed(path, context.Cause(ctx))
 		}
-		item, exists := parent.Child(key)
+		item, exists := state.Tree.Get(path)
 		if !exists {
 			continue
 		}
 		stored := record.Writable(item, p.typ.Reflect(), state.Level)
-		if batch.recipes.needsWhole(key, stored) {
+		if batch.recipes.needsWhole(path, stored) {
 			stored = record.Whole(item)
 		}
-		rewritten, unreadable, err := p.rewriteEntry(batch.recipes, key, stored.Value)
+		rewritten, unreadable, err := p.rewriteEntry(batch.recipes, path, stored.Value)
 		if unreadable != nil {
-			p.skip(key, unreadable)
+			p.skip(path, unreadable)
 			continue
 		}
 		if errors.Is(err, preserve.ErrUndecided) && len(p.postponed) < maxPostponedKeys {
-			p.postponed = append(p.postponed, key)
+			p.postponed = append(p.postponed, path)
 			continue
 		}
 		if err != nil {
-			return batch, nil, p.failed(key, err)
+			return batch, nil, p.failed(path, err)
 		}
 		if !rewritten.Equal(stored.Value) {
-			path := p.entries.path.Child(key)
-			batch.keys = append(batch.keys, key)
+			batch.paths = append(batch.paths, path)
 			unchanged := Condition{condition: stored.Unmodified(path, item, item.Newest())}
 			batch.ops = append(batch.ops, putRecord(path, stored, rewritten).If(unchanged))
 			size += rewritten.Size().Bytes
@@ -230,8 +200,8 @@ func (p *migration) plan(ctx context.Context, keys []string) (batch migrationBat
 }
 
 // rewriteEntry returns the new form of an entry, or the reason to skip it as unreadable.
-func (p *migration) rewriteEntry(recipes mapRecipes, key string, stored tree.Value) (rewritten tree.Value, unreadable, err error) {
-	data, items := recipes.split(key, stored)
+func (p *migration) rewriteEntry(recipes mapRecipes, path tree.Path, stored tree.Value) (rewritten tree.Value, unreadable, err error) {
+	data, items := recipes.split(path, stored)
 	if items.whole {
 		return stored, nil, nil
 	}
@@ -275,7 +245,7 @@ func (p *migration) rewrite(stored tree.Value, value any) (tree.Value, error) {
 // write applies a batch. After a conflict or at a limit it migrates each half again, so it needs a
 // bounded number of writes to isolate the entries that are the cause.
 func (p *migration) write(ctx context.Context, batch migrationBatch) error {
-	if len(batch.keys) == 0 {
+	if len(batch.paths) == 0 {
 		return nil
 	}
 	err := ErrConflict
@@ -283,27 +253,27 @@ func (p *migration) write(ctx context.Context, batch migrationBatch) error {
 		_, err = node.Apply(ctx, batch.ops...)
 	}
 	if err == nil {
-		p.result.Changed += len(batch.keys)
+		p.result.Changed += len(batch.paths)
 		return nil
 	}
 	if !smallerBatchMayPass(err) {
 		return err
 	}
-	if len(batch.keys) == 1 {
+	if len(batch.paths) == 1 {
 		if errors.Is(err, ErrQuota) || errors.Is(err, ErrBusy) {
-			return p.failed(batch.keys[0], err) // the next entries would meet the same limit
+			return p.failed(batch.paths[0], err) // the next entries would meet the same limit
 		}
-		p.postponed = append(p.postponed, batch.keys[0])
+		p.postponed = append(p.postponed, batch.paths[0])
 		if len(p.postponed) > maxPostponedKeys {
 			return p.writePostponed(ctx)
 		}
 		return nil
 	}
-	half := len(batch.keys) / 2
-	if err := p.migrate(ctx, batch.keys[:half]); err != nil {
+	half := len(batch.paths) / 2
+	if err := p.migrate(ctx, batch.paths[:half]); err != nil {
 		return err
 	}
-	return p.migrate(ctx, batch.keys[half:])
+	return p.migrate(ctx, batch.paths[half:])
 }
 
 func smallerBatchMayPass(err error) bool {
@@ -318,8 +288,8 @@ func smallerBatchMayPass(err error) bool {
 // writePostponed continues after an oversized entry, because that entry would stop every later call too.
 func (p *migration) writePostponed(ctx context.Context) error {
 	var oversized error
-	for _, key := range p.postponed {
-		if err := p.writeOne(ctx, key); errors.Is(err, ErrTooLarge) {
+	for _, path := range p.postponed {
+		if err := p.writeOne(ctx, path); errors.Is(err, ErrTooLarge) {
 			oversized = cmp.Or(oversized, err)
 		} else if err != nil {
 			return err
@@ -330,8 +300,7 @@ func (p *migration) writePostponed(ctx context.Context) error {
 }
 
 // writeOne rewrites one entry as Update would, taking turns with the entry's other writers.
-func (p *migration) writeOne(ctx context.Context, key string) error {
-	path := p.entries.path.Child(key)
+func (p *migration) writeOne(ctx context.Context, path tree.Path) error {
 	var changed bool
 	var decodeErr error
 	_, err := p.entries.node.updateItem(ctx, path, func(tx *Tx) error {
@@ -340,12 +309,12 @@ func (p *migration) writeOne(ctx context.Context, key string) error {
 		if !exists {
 			return nil
 		}
-		recipes := recipesIn(tx.state(), p.entries.path)
-		if recipes.needsWhole(key, stored) {
+		recipes := recipesIn(tx.state(), p.group)
+		if recipes.needsWhole(path, stored) {
 			whole, _ := tx.Get(path)
 			stored = record.Record{Value: whole}
 		}
-		rewritten, unreadable, err := p.rewriteEntry(recipes, key, stored.Value)
+		rewritten, unreadable, err := p.rewriteEntry(recipes, path, stored.Value)
 		if err != nil || unreadable != nil || rewritten.Equal(stored.Value) {
 			decodeErr = unreadable
 			return err
@@ -355,9 +324,9 @@ func (p *migration) writeOne(ctx context.Context, key string) error {
 	})
 	switch {
 	case err != nil:
-		return p.failed(key, err)
+		return p.failed(path, err)
 	case decodeErr != nil:
-		p.skip(key, decodeErr)
+		p.skip(path, decodeErr)
 	case changed:
 		p.result.Changed++
 	}
@@ -365,16 +334,24 @@ func (p *migration) writeOne(ctx context.Context, key string) error {
 }
 
 // skip records an unreadable entry.
-func (p *migration) skip(key string, cause error) {
+func (p *migration) skip(path tree.Path, cause error) {
 	if p.decodeErr == nil {
-		p.decodeErr = p.failed(key, cause)
+		p.decodeErr = p.failed(path, cause)
 	}
 	p.result.Unreadable++
 	if len(p.result.UnreadableKeys) < maxUnreadableKeys {
-		p.result.UnreadableKeys = append(p.result.UnreadableKeys, key)
+		p.result.UnreadableKeys = append(p.result.UnreadableKeys, p.key(path))
 	}
 }
 
-func (p *migration) failed(key string, cause error) error {
-	return p.entries.child(key).failed("migrate", p.entries.node.Tree().Revision(), cause)
+// key returns the key by which the Map or the Group knows an entry.
+func (p *migration) key(path tree.Path) string {
+	if p.inGroup {
+		return path.String()
+	}
+	return path[len(path)-1]
+}
+
+func (p *migration) failed(path tree.Path, cause error) error {
+	return itemHandle{node: p.entries.node, path: path}.failed("migrate", p.entries.node.Tree().Revision(), cause)
 }

@@ -11,41 +11,45 @@ import (
 	"example.com/gstate/tree"
 )
 
-// mapRecipes separates the entries of a map from the items of the recipes that are declared at or below its path.
+// mapRecipes separates the entries of a Map or a Group from the items of the recipes that are declared at or below its root.
 type mapRecipes struct {
-	state fsm.State
-	path  tree.Path
+	state   fsm.State
+	entries tree.Group
+	root    tree.Path
 	// none reports that there is no such recipe.
 	none bool
 }
 
-func recipesIn(state fsm.State, path tree.Path) mapRecipes {
-	for range state.Declarations(DeclarationFilter{Prefix: path}) {
-		return mapRecipes{state: state, path: path}
+func recipesIn(state fsm.State, entries tree.Group) mapRecipes {
+	r := mapRecipes{state: state, entries: entries, root: entries.Root()}
+	for range state.Declarations(DeclarationFilter{Prefix: r.root}) {
+		return r
 	}
-	return mapRecipes{state: state, path: path, none: true}
+	r.none = true
+	return r
 }
 
-// count returns the number of recipes that can own a part of the entry with the given key.
-func (r mapRecipes) count(key string) (n int) {
+// count returns the number of recipes that can own a part of the entry at path.
+func (r mapRecipes) count(path tree.Path) (n int) {
 	if r.none {
 		return 0
 	}
-	if d, ok := r.state.Declared(r.path); ok && len(d.Path) == len(r.path) {
+	d, declared := r.state.Declared(path[:len(path)-1])
+	if declared && len(d.Path) >= len(r.root) {
 		n++
 	}
-	for range r.state.Declarations(DeclarationFilter{Prefix: r.path.Child(key)}) {
+	for range r.state.Declarations(DeclarationFilter{Prefix: path}) {
 		n++
 	}
 	return n
 }
 
 // needsWhole reports whether only the other children can tell if an entry has data beside its recipes, because its fields have none.
-func (r mapRecipes) needsWhole(key string, stored record.Record) bool {
-	if !stored.Partial || r.count(key) == 0 {
+func (r mapRecipes) needsWhole(path tree.Path, stored record.Record) bool {
+	if !stored.Partial || r.count(path) == 0 {
 		return false
 	}
-	_, items := r.split(key, stored.Value)
+	_, items := r.split(path, stored.Value)
 	return items.whole || stored.Value.Len() == 0
 }
 
@@ -56,12 +60,12 @@ type recipeItems struct {
 	children map[string]recipeItems
 }
 
-// split returns what a migration sees of the entry with the given key, and the items that it must not change.
-func (r mapRecipes) split(key string, stored tree.Value) (tree.Value, recipeItems) {
-	if r.count(key) == 0 {
+// split returns what a migration sees of the entry at path, and the items that it must not change.
+func (r mapRecipes) split(path tree.Path, stored tree.Value) (tree.Value, recipeItems) {
+	if r.count(path) == 0 {
 		return stored, recipeItems{}
 	}
-	return r.splitAt(r.path.Child(key), stored)
+	return r.splitAt(path, stored)
 }
 
 func (r mapRecipes) splitAt(path tree.Path, v tree.Value) (tree.Value, recipeItems) {
@@ -109,21 +113,34 @@ func (r mapRecipes) isSequence(path tree.Path, v tree.Value) bool {
 func (r mapRecipes) owns(path tree.Path, v tree.Value) bool {
 	d, declared := r.state.Declared(path)
 	switch {
-	case !declared || len(d.Path) < len(r.path):
+	case !declared || len(d.Path) < len(r.root):
 		return false
 	case d.Class == ClassData:
 		// A declared collection of records, or a counter in a record, is also the user's data.
-		return len(d.Path) == len(path) && (isContainer(v) || len(path) == len(r.path)+1)
+		return len(d.Path) == len(path) && (isContainer(v) || len(path) == r.entries.Depth())
 	case len(d.Path) == len(path) && (!isContainer(v) || v.Len() == 0):
 		return true
 	case owned.HasParts(d.Kind) && owned.RecordsProgress(d.Kind) == (d.Class == ClassProgress):
 		return len(path) > len(d.Path) && owned.IsPart(d.Kind, path[len(d.Path)])
+	case d.Class == ClassLive && len(d.Path) < r.entries.Depth()-1:
+		// The recipe is above the entry's parent, so a TTL of the entry is the user's. A wildcard may have led into one of its records.
+		for length := len(d.Path) + 1; length < r.entries.Depth(); length++ {
+			if r.hasLifetime(path[:length]) {
+				return true
+			}
+		}
+		return false
 	case d.Class == ClassLive:
-		_, leased := r.state.Lease(path)
-		ephemeral, dependent := r.state.Owners(path)
-		return len(path) > len(d.Path) && (leased || ephemeral || dependent)
+		return len(path) > len(d.Path) && r.hasLifetime(path)
 	}
 	return true
+}
+
+// hasLifetime reports whether the item at path has a TTL or an owner.
+func (r mapRecipes) hasLifetime(path tree.Path) bool {
+	_, leased := r.state.Lease(path)
+	ephemeral, dependent := r.state.Owners(path)
+	return leased || ephemeral || dependent
 }
 
 // errNoPlaceForRecipe means that a migrated entry lacks the object or the array element that holds a recipe.
