@@ -25,6 +25,9 @@ var (
 	ErrNotFound = tree.ErrNotFound
 	// ErrExists means that an item or member already exists.
 	ErrExists = tree.ErrExists
+	// ErrDuplicate means that another entry has the value of a unique field; see Map.Unique.
+	// It does not match ErrExists, which the caller of a repeated Insert takes for success.
+	ErrDuplicate = errors.New("duplicate value")
 	// ErrConflict means that a condition did not hold when the write was applied: a
 	// compare-and-swap failed. Read again and retry.
 	ErrConflict = fsm.ErrConflict

@@ -14,19 +14,22 @@ import (
 type mapHandle struct {
 	node *Node
 	path tree.Path
-	// lease is passed on to the handle of each entry.
-	lease []Op
+	// lease and unique are passed on to the handle of each entry.
+	lease  []Op
+	unique *uniqueRules
 }
 
 // child returns a handle for one entry.
 //
 //go:noinline
 func (m mapHandle) child(key string) itemHandle {
-	return itemHandle{node: m.node, path: m.path.Child(key), lease: m.lease}
+	return itemHandle{node: m.node, path: m.path.Child(key), lease: m.lease, unique: m.unique}
 }
 
 // whole returns a handle for the map's own item.
-func (m mapHandle) whole() itemHandle { return itemHandle{node: m.node, path: m.path, lease: m.lease} }
+func (m mapHandle) whole() itemHandle {
+	return itemHandle{node: m.node, path: m.path, lease: m.lease, unique: m.unique}
+}
 
 // get returns the node's local state, and the item of an entry in it, which may be missing.
 func (m mapHandle) get(key string) (*tree.Tree, tree.Item, error) {
@@ -41,7 +44,7 @@ func (m mapHandle) get(key string) (*tree.Tree, tree.Item, error) {
 }
 
 func (m mapHandle) create(ctx context.Context, typ reflect.Type, value any, conditions []Condition) (key string, revision uint64, err error) {
-	result, err := m.node.Apply(ctx, m.whole().ops(fsm.OpCreate, typ, value, conditions)...)
+	result, err := m.whole().apply(ctx, m.whole().ops(fsm.OpCreate, typ, value, conditions))
 	return result.Value(0).Str(), result.Revision, err
 }
 

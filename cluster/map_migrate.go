@@ -74,6 +74,10 @@ func (m Map[T]) Migrate(ctx context.Context, change func(T) (T, error)) (Migrate
 }
 
 func (m mapHandle) migrate(ctx context.Context, typ codec.Type, change func(any) (any, error)) (MigrateResult, error) {
+	refusal := m.unique.refusal()
+	if refusal != nil {
+		return MigrateResult{}, refusal
+	}
 	pass := migration{entries: m, group: tree.ChildrenOf(m.path), typ: typ, change: change}
 	return pass.run(ctx)
 }
@@ -142,8 +146,19 @@ func (p *migration) migrate(ctx context.Context, paths []tree.Path) error {
 type migrationBatch struct {
 	paths []tree.Path
 	ops   []Op
+	// needsCheck reports that an operation changes a unique field.
+	needsCheck bool
 	// recipes are those from which the batch was planned.
 	recipes mapRecipes
+}
+
+// apply makes one attempt to write the batch.
+func (b migrationBatch) apply(ctx context.Context, entries mapHandle) error {
+	if b.needsCheck {
+		return entries.unique.applyOnce(ctx, b.ops)
+	}
+	_, err := entries.node.Apply(ctx, b.ops...)
+	return err
 }
 
 // missesRecipe reports whether an entry has got a recipe since the batch was planned. The conditions notice
@@ -193,6 +208,7 @@ func (p *migration) plan(ctx context.Context, paths []tree.Path) (batch migratio
 			batch.paths = append(batch.paths, path)
 			unchanged := Condition{condition: stored.Unmodified(path, item, item.Newest())}
 			batch.ops = append(batch.ops, putRecord(path, stored, rewritten).If(unchanged))
+			batch.needsCheck = batch.needsCheck || p.entries.unique.concern(item, rewritten)
 			size += rewritten.Size().Bytes
 		}
 	}
@@ -250,7 +266,7 @@ func (p *migration) write(ctx context.Context, batch migrationBatch) error {
 	}
 	err := ErrConflict
 	if node := p.entries.node; !batch.missesRecipe(node.applied.State()) {
-		_, err = node.Apply(ctx, batch.ops...)
+		err = batch.apply(ctx, p.entries)
 	}
 	if err == nil {
 		p.result.Changed += len(batch.paths)
@@ -320,7 +336,7 @@ func (p *migration) writeOne(ctx context.Context, path tree.Path) error {
 			return err
 		}
 		changed = true
-		return tx.Do(putRecord(path, stored, rewritten))
+		return p.entries.unique.do(tx, putRecord(path, stored, rewritten))
 	})
 	switch {
 	case err != nil:

@@ -93,6 +93,7 @@ type Node struct {
 	shared  *nodehook.Shared
 
 	settingChecks settingChecks
+	uniqueIndexes uniqueIndexes
 
 	queues  queuelayout.Host[Op]
 	workers *presence.Directory

@@ -91,8 +91,8 @@ func (tx *Tx) Keys(path tree.Path) []string {
 // A query that visits more than [fsm.MaxQueryWork] items returns nothing, and the
 // transaction fails with [ErrTooLarge]. The transaction also fails if all its
 // queries together exceed that limit, or if its own writes take a query beyond
-// [tree.MaxAfreshWork]. Query uses no index, and every member repeats it. To keep a field unique, insert
-// a lookup key in the same write instead; see [Ref.InsertOps].
+// [tree.MaxAfreshWork]. Query uses no index, and every member repeats it. In a large map, use
+// [Map.FindIn] instead, and [Map.Unique] to keep a field unique.
 func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	err := query.CheckPortable()
 	if err != nil {
@@ -109,7 +109,7 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	}
 	err = tx.readResult(stored.String(), stored)
 	if err != nil {
-		const advice = `a transaction uses no index, so read a lookup key instead; see "Unique fields" in docs/typed-data.md`
+		const advice = "Tx.Query uses no index, so use Map.FindIn instead, or Map.Unique for a unique field"
 		tx.err = errors.Join(tx.err, fmt.Errorf("%w; %s", err, advice))
 		return tree.Value{}, false
 	}
@@ -149,15 +149,27 @@ func (tx *Tx) Do(ops ...Op) error {
 // precedence over any other.
 func (tx *Tx) checkFirst(conditions []Condition) error {
 	for _, c := range conditions {
-		check := Transaction{If: []Condition{c}}
-		if command, err := check.command(); c.failure != nil && err == nil && command.Validate() == nil {
-			tx.readCondition(c.condition)
-			if _, err := check.result(tx.draft.Apply(command), command); err != nil {
-				return err
-			}
+		if c.failure == nil {
+			continue
+		}
+		err := tx.check(c)
+		if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// check evaluates a condition on the view. It ignores an invalid one, which Tx.do reports.
+func (tx *Tx) check(c Condition) error {
+	check := Transaction{If: []Condition{c}}
+	command, err := check.command()
+	if err != nil || command.Validate() != nil {
+		return nil
+	}
+	tx.readCondition(c.condition)
+	_, err = check.result(tx.draft.Apply(command), command)
+	return err
 }
 
 // Put creates or overwrites the item at path. It is [Tx.Do] of a [Put].

@@ -77,18 +77,18 @@ func (r Ref[T]) TTL() (left time.Duration, ok bool) { return r.item.node.Lease(r
 
 // PutOps returns the operations of [Ref.Put], including the handle's TTL, so that the put can be part of another
 // write: [Node.Apply], [Tx.Do], a job's acknowledgement or a firing. Pass all of them, in order. PutOps does not
-// block. If value cannot be stored, that write fails.
+// block. If value cannot be stored, or the handle is from [Map.Unique], that write fails.
 //
 //	job.OnAck(reports.Ref(key).PutOps(report)...)
 //
 // A removal has neither a value nor a TTL, so use Remove(ref.Path()) or Delete(ref.Path()).
 func (r Ref[T]) PutOps(value T, conditions ...Condition) []Op {
-	return r.item.ops(fsm.OpPut, reflect.TypeFor[T](), value, conditions)
+	return r.item.unique.detached(r.item.ops(fsm.OpPut, reflect.TypeFor[T](), value, conditions))
 }
 
 // InsertOps is like [Ref.PutOps], but the write fails with [ErrExists] if the item already exists.
 func (r Ref[T]) InsertOps(value T, conditions ...Condition) []Op {
-	return r.item.ops(fsm.OpInsert, reflect.TypeFor[T](), value, conditions)
+	return r.item.unique.detached(r.item.ops(fsm.OpInsert, reflect.TypeFor[T](), value, conditions))
 }
 
 // Read returns the value by a linearizable read, on a member or a mirror: it sees
@@ -180,7 +180,7 @@ func (r Ref[T]) Overwrite(ctx context.Context, value T, conditions ...Condition)
 // PutIn is like [Ref.Put], but runs as part of a transaction. It fails as
 // [Tx.Do] does.
 func (r Ref[T]) PutIn(tx *Tx, value T, conditions ...Condition) error {
-	return tx.Do(r.PutOps(value, conditions...)...)
+	return r.item.unique.do(tx, r.item.ops(fsm.OpPut, reflect.TypeFor[T](), value, conditions)...)
 }
 
 // Insert creates the item, and fails with [ErrExists] if it already exists. It

@@ -27,6 +27,8 @@ type itemHandle struct {
 	path tree.Path
 	// lease holds the operation that follows each write, if the handle has a TTL.
 	lease []Op
+	// unique has the rules of the Map that has made the handle, or is nil.
+	unique *uniqueRules
 	// invalid is the error of every call, if Group.Ref has made the handle from a bad key.
 	invalid error
 	// inGroup makes the key of an Entry the whole path.
@@ -72,8 +74,9 @@ func (h itemHandle) lookUp(t *tree.Tree) (key string, item tree.Item, err error)
 
 // write applies the operation that newOp returns for the item's path.
 func (h itemHandle) write(ctx context.Context, newOp func(tree.Path) Op, conditions []Condition) (uint64, error) {
-	if h.invalid != nil {
-		return 0, h.invalid
+	err := cmp.Or(h.invalid, h.unique.refusal())
+	if err != nil {
+		return 0, err
 	}
 	return h.node.write(ctx, newOp(h.path).If(conditions...))
 }
@@ -84,13 +87,21 @@ func (h itemHandle) expire(ctx context.Context, ttl time.Duration, conditions []
 
 // store applies the result of ops.
 func (h itemHandle) store(ctx context.Context, kind fsm.OperationKind, typ reflect.Type, value any, conditions []Condition) (uint64, error) {
-	result, err := h.node.Apply(ctx, h.ops(kind, typ, value, conditions)...)
+	result, err := h.apply(ctx, h.ops(kind, typ, value, conditions))
 	return result.Revision, err
+}
+
+// apply submits the result of ops. It is a blind write unless a unique field must be checked.
+func (h itemHandle) apply(ctx context.Context, ops []Op) (Result, error) {
+	if h.unique == nil || ops[0].err != nil {
+		return h.node.Apply(ctx, ops...)
+	}
+	return h.node.Transact(ctx, func(tx *Tx) error { return h.unique.do(tx, ops...) })
 }
 
 // overwrite is like store for a put that keeps nothing.
 func (h itemHandle) overwrite(ctx context.Context, typ reflect.Type, value any, conditions []Condition) (uint64, error) {
-	result, err := h.node.Apply(ctx, h.withLease(h.encoded(fsm.OpPut, typ, value, conditions))...)
+	result, err := h.apply(ctx, h.withLease(h.encoded(fsm.OpPut, typ, value, conditions)))
 	return result.Revision, err
 }
 
@@ -148,7 +159,7 @@ func (h itemHandle) updateIn(tx *Tx, typ codec.Type, change func(any) (any, erro
 	if err != nil {
 		return h.failed("update", tx.committed, err)
 	}
-	return tx.Do(h.withLease(putRecord(h.path, stored, written).If(conditions...))...)
+	return h.unique.do(tx, h.withLease(putRecord(h.path, stored, written).If(conditions...))...)
 }
 
 // upsertIn calls change with nil and false if the item is missing.
@@ -162,7 +173,7 @@ func (h itemHandle) upsertIn(tx *Tx, typ codec.Type, change func(any, bool) (any
 	if err != nil {
 		return err
 	}
-	return tx.Do(h.ops(fsm.OpPut, typ.Reflect(), value, conditions)...)
+	return h.unique.do(tx, h.ops(fsm.OpPut, typ.Reflect(), value, conditions)...)
 }
 
 // watch passes the events of the item's subtree to yield.

@@ -28,6 +28,7 @@ var errorMappings = []errorMapping{
 	{cluster.ErrGivenUp, http.StatusGone, api.CodeGivenUp},
 	{cluster.ErrNotFound, http.StatusNotFound, api.CodeNotFound},
 	{cluster.ErrExists, http.StatusConflict, api.CodeExists},
+	{cluster.ErrDuplicate, http.StatusConflict, api.CodeInvalid},     // a client would take "exists" for success, and retry "conflict"
 	{nodehook.ErrProtected, http.StatusForbidden, api.CodeForbidden}, // also matches ErrWrongKind
 	{cluster.ErrWrongKind, http.StatusConflict, api.CodeWrongKind},
 	{cluster.ErrConflict, http.StatusPreconditionFailed, api.CodeConflict},

@@ -153,6 +153,7 @@ var errorMappings = []struct {
 	{fmt.Errorf("%w: %w", cluster.ErrOutcomeUnknown, cluster.ErrClosed), 504, "outcome_unknown"},
 	{cluster.ErrNotFound, 404, "not_found"},
 	{cluster.ErrExists, 409, "exists"},
+	{cluster.ErrDuplicate, 409, "invalid"},
 	{cluster.ErrWrongKind, 409, "wrong_kind"},
 	{cluster.ErrConflict, 412, "conflict"},
 	{cluster.ErrInvalid, 400, "invalid"},

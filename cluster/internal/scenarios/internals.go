@@ -49,6 +49,12 @@ func (n Internals) ConfirmLeadership(ctx context.Context) (uint64, error) {
 	return n.parts.Reads.ConfirmLeadership(ctx)
 }
 
+// IndexesAt returns the number of the node's indexes that may serve a search of the item at path.
+func (n Internals) IndexesAt(path tree.Path) int {
+	_, indexes := n.parts.Watches.IndexedAt(path)
+	return len(indexes)
+}
+
 // Watched returns the number of watched queries, how many of them are in the matcher, and whether
 // the hub retains a tree.
 func (n Internals) Watched() (queries, matched int, kept bool) {

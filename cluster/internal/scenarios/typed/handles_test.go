@@ -226,7 +226,7 @@ func TestTypedOperationsCommitTogetherInFiringsAndAcknowledgements(t *testing.T)
 	}
 }
 
-func TestOversizedTransactionQueryPointsToLookupKeys(t *testing.T) {
+func TestOversizedTransactionQueryPointsToFindIn(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		const records = 1024
 		node := c.Node("a")
@@ -234,7 +234,7 @@ func TestOversizedTransactionQueryPointsToLookupKeys(t *testing.T) {
 		tests := slices.Repeat([]tree.Condition{tree.Field("").Equals(1)}, fsm.MaxQueryWork/records)
 		query := scenarios.Must(tree.Subtree(tree.Path{"users"}).Select(tree.Count().Where(tree.Or(tests...))))
 		_, err := node.Transact(t.Context(), func(tx *cluster.Tx) error { tx.Query(query); return nil })
-		if !errors.Is(err, cluster.ErrTooLarge) || !strings.Contains(err.Error(), "Unique fields") {
+		if !errors.Is(err, cluster.ErrTooLarge) || !strings.Contains(err.Error(), "Map.FindIn") {
 			t.Errorf("got %v", err)
 		}
 	})
