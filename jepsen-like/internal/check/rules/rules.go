@@ -58,6 +58,9 @@ var guarantees = map[string]string{
 	// The kind of simulated run that calls Map.Migrate.
 	"migrations": "A migration reaches every record, loses no edit or unknown field, and recreates no deleted record.",
 
+	// The kind of simulated run that calls Map.Unique.
+	"unique": "No two records ever share the value of a unique field.",
+
 	// The kind of simulated run that calls Reconciler.Run.
 	"reconcilers": "After the faults, every status matches its last spec and dependencies, and no fenced write of a former owner has applied.",
 

@@ -24,7 +24,7 @@ func Menu() swarm.Menu {
 	m := swarm.Menu{
 		Faults: map[string][]string{}, Longest: map[string]time.Duration{},
 		OfAll: []string{nemesis.KillAllName, nemesis.PowerCutAllName, nemesis.MoveAllName},
-		Named: []string{nemesis.NoShowsName, batchesKind, migrationsKind, reconcilersKind},
+		Named: []string{nemesis.NoShowsName, batchesKind, migrationsKind, reconcilersKind, uniqueKind},
 	}
 	for _, name := range names {
 		if !slices.Contains(m.Named, name) {

@@ -27,6 +27,7 @@ func Workloads(absence int) map[string]world.WorkloadKind {
 	}
 	all[batchesKind] = world.WorkloadKind{Load: func() world.Workload { return &batches.Workload{} }, Enough: 150}
 	all[migrationsKind] = world.WorkloadKind{Load: func() world.Workload { return &transactions.Migrations{} }, Enough: 100}
+	all[uniqueKind] = world.WorkloadKind{Load: func() world.Workload { return &transactions.Unique{} }, Enough: 100}
 	for name, kind := range recipeKinds {
 		kind.Period = recipePeriod
 		all[name] = kind
@@ -39,6 +40,7 @@ const (
 	batchesKind     = "batches"
 	migrationsKind  = "migrations"
 	reconcilersKind = "reconcilers"
+	uniqueKind      = "unique"
 )
 
 // recipePeriod lets a cluster that stopped entirely restart between two faults, and its leases expire.
