@@ -59,8 +59,7 @@ func (m internals) Shared() *nodehook.Shared                { return m.node.shar
 func (m internals) Queued(logger *slog.Logger) *slog.Logger { return m.node.queued(logger) }
 
 func (m internals) Indexes(query tree.Query) []tree.Index {
-	_, indexes := m.node.watches.IndexedFor(query)
-	return indexes
+	return m.node.watches.IndexesFor(query)
 }
 
 func (m internals) Narrow(ctx context.Context, query tree.Query) (_ *tree.Tree, release func(), _ error) {

@@ -146,7 +146,7 @@ func (v *View[S]) Close() {
 	}
 }
 
-// AddIndex indexes the children of the item at path by field, so that [Node.Eval] and
+// AddIndex indexes the children of the item at path by field, so that [Node.Eval], views, watches and
 // queries over HTTP need not scan them all. field is a path within each child, in the syntax of
 // [tree.ParsePath], or "" for the child's own value. The index serves conditions
 // that compare the field with a value, and ordering by the field with a limit. It
@@ -159,6 +159,14 @@ func (v *View[S]) Close() {
 // of a [Group] with the same pattern. An index that does not give the order of the result is used only if it narrows
 // the search to at most a quarter of the children. A query over HTTP uses no index inside another map, through a link
 // or "#", or for over 1,024 alternatives and combinations of the values of "in" tests.
+//
+// A watch or a view uses the indexes that exist when it starts. It reads a page from an index if that has all fields of the
+// filter and the order, the offset and limit add up to at most 256, and the item contains no link. Any other page first sorts
+// all children that pass its filter.
+//
+// A search of another tree than the current one first moves the children that differ, unless they are over a sixteenth of
+// all, in which case it scans. The node keeps up to 16 such versions of its indexes until they are unused for a minute.
+// They count as memory of watches, and are dropped before a watch is refused.
 //
 // The index is local and not persisted: add it at each start. Building it takes
 // time proportional to the number of children, maintaining it takes time

@@ -112,6 +112,9 @@ func (x Index) MemoryBeside(current Index) (bytes int64, worthwhile bool) {
 	if current.record == nil {
 		return 0, false
 	}
+	if x.within == nil && x.query.shape.selection.match != nil {
+		bytes = replacedMemory(x.record, current.record) // the root of a group has more than its entries
+	}
 	// The version for one map of a group also holds entries of the other maps, which its record does not show.
 	w, changes := windowPair{x.state.list.all(), current.state.list.all()}, 0
 	for ; changes <= x.state.list.length()/2; changes++ {
@@ -125,4 +128,16 @@ func (x Index) MemoryBeside(current Index) (bytes int64, worthwhile bool) {
 		}
 	}
 	return 0, false
+}
+
+// replacedMemory estimates the memory of the items in was that is does not have. Either may be nil.
+func replacedMemory(was, is *record) (bytes int64) {
+	if was == nil {
+		return 0
+	}
+	if is == nil || is.isLeaf() || !(Item{rec: was}).isPaged() {
+		return Item{rec: was}.UnpackedMemory()
+	}
+	pairs(was, is, func(x, y *record) bool { bytes += recordMemory + replacedMemory(x, y); return true })
+	return bytes
 }

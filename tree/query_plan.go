@@ -30,6 +30,9 @@ func (a scan) narrower(b scan) scan {
 // indexGain is the factor by which a scan must reduce the candidates to be worth sorting them.
 const indexGain = 4
 
+// unsortedGain is that factor if they need no order. Visiting all children is faster than visiting as many through an index.
+const unsortedGain = 2
+
 // plan is the best scans for one selection on one item.
 type plan struct {
 	// inOrder is the narrowest scan in result order, and narrowest the narrowest other one.
@@ -148,22 +151,22 @@ func (s *selection) source(e *evaluation, r *record) (items iter.Seq2[Path, *rec
 	return p.narrowest.items, false
 }
 
-// anyOrder returns a scan for a caller that needs no order, or the zero scan if visiting all items is as fast.
-func (s *selection) anyOrder(e *evaluation, r *record) scan {
+// anyOrder returns a scan for a caller that needs no order, without items unless it reduces the candidates by gain.
+func (s *selection) anyOrder(e *evaluation, r *record, gain int) scan {
 	if s == nil || s.where == nil || !e.takesShortcuts(s) {
 		return scan{}
 	}
 	p := (&selection{match: s.match, where: s.where, limit: noLimit, partOf: cmp.Or(s.partOf, s)}).plan(e, r)
 	best := p.inOrder.narrower(p.narrowest)
-	if best.size > p.total/2 {
-		best.items = nil // the children lie in memory in key order
+	if best.size > p.total/gain {
+		best.items = nil
 	}
 	return best
 }
 
 // counted returns the number of selected children of r, and false if only the selection itself can tell that.
 func (s *selection) counted(e *evaluation, r *record) (n int, ok bool) {
-	best := s.anyOrder(e, r)
+	best := s.anyOrder(e, r, unsortedGain)
 	switch {
 	case best.count != nil && s.after == nil:
 		n = best.count()

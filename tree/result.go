@@ -50,10 +50,19 @@ type fullResult struct {
 	memory int64 // see Result.Memory
 }
 
-// newFullResult evaluates q in full, within work.
+// newFullResult evaluates q in full, within work. An index can also add work, so it tries again without them if necessary.
 func newFullResult(q Query, root *record, work int) *fullResult {
+	indexes := q.boundIndexes(root)
+	r := evaluateFully(q, root, work, indexes)
+	if r.err != nil && indexes != nil {
+		return evaluateFully(q, root, work, nil)
+	}
+	return r
+}
+
+func evaluateFully(q Query, root *record, work int, indexes []Index) *fullResult {
 	var r fullResult
-	e := evaluation{root: root, meter: limit(work), followed: &r.followed, listed: &r.listed}
+	e := evaluation{root: root, meter: limit(work), followed: &r.followed, listed: &r.listed, indexes: indexes}
 	e.local = true
 	r.value, r.exists, r.err = e.limitedQuery(q)
 	r.followed = slices.Clone(distinctPaths(r.followed))
@@ -96,6 +105,13 @@ func (r *Result) Next(old, new *Tree) *Result {
 	switch {
 	case old.root == new.root || r.full != nil && r.untouched(old, new):
 		return r
+	case r.Follows():
+		// A followed link proves that the result is still not incremental, which could otherwise take a scan to find out.
+		next := &Result{query: r.query, full: newFullResult(r.query, new.root, MaxAfreshWork)}
+		if next.Follows() || !s.incremental(b) {
+			return next
+		}
+		return r.query.Result(new)
 	case r.full != nil || s.tooWide(b) || s.changesLinked(a, b) || r.root.sourcesLinked(s, a, b):
 		return r.query.Result(new)
 	case old.Revision() < r.checked && s.linked(b):

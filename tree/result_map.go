@@ -22,11 +22,23 @@ func newMapState(s *shape, r *record) *mapState {
 		return newPage(s, r)
 	}
 	c := new(mapState)
+	count, counted := s.countedByPlan(r)
+	if counted {
+		c.count = count
+		return c
+	}
+	items, inKeyOrder := s.selection.items(nil, r), true
+	if s.form != formCount {
+		found := s.shortlist(r)
+		if found.items != nil {
+			items, inKeyOrder = found.items, false
+		}
+	}
 	var entries []*listEntry
 	if s.selection.ordered() && s.form != formCount {
 		entries = make([]*listEntry, 0, s.selection.expected(nil, r))
 	}
-	for path, child := range s.selection.items(nil, r) {
+	for path, child := range items {
 		switch one := s.entryFor(path, child); {
 		case one == nil:
 		case s.form == formCount:
@@ -35,9 +47,8 @@ func newMapState(s *shape, r *record) *mapState {
 			entries = append(entries, c.admit(s, one, nil))
 		}
 	}
-	if s.selection.ordered() {
-		// The entries are in the order of their names.
-		sortCandidates(&sorter{selection: s.selection, byPosition: true}, entries, func(i int) *candidate { return &entries[i].candidate })
+	if s.selection.ordered() || !inKeyOrder {
+		sortCandidates(&sorter{selection: s.selection, byPosition: inKeyOrder}, entries, func(i int) *candidate { return &entries[i].candidate })
 	} else if s.selection != nil && s.selection.backwards {
 		slices.Reverse(entries)
 	}

@@ -17,6 +17,8 @@ import (
 // It is exported for gstate's own packages.
 type Order struct {
 	query Query
+	// short reports that the page for which Query.Share has made the order is short. deferred is set by Defer.
+	short, deferred bool
 	// current is nil if the item has no children, or if the results are not incremental.
 	current atomic.Pointer[orderVersion]
 
@@ -34,7 +36,7 @@ type orderVersion struct {
 
 // Share returns a query equal to q whose results use shared orders. It calls choose with a new
 // Order for each map in q that has an offset, a limit or a cursor and is not inside another map.
-// choose returns that Order, or an earlier one with an equal [Order.Query].
+// choose returns that Order, or an earlier one with an equal [Order.Query] and an equal result of [Order.Defer].
 //
 // A result is cheapest for the tree of the order's last update. For another tree, it also costs
 // the differences between the two trees.
@@ -54,7 +56,7 @@ func (s *shape) share(p Path, choose func(*Order) *Order) *shape {
 	}
 	shared := *s
 	if s.isPage() {
-		shared.order = choose(&Order{query: Query{at: p, shape: s.sourceShape()}})
+		shared.order = choose(&Order{query: Query{at: p, shape: s.sourceShape()}, short: s.isShortPage()})
 		return &shared
 	}
 	result := s
@@ -76,6 +78,16 @@ func (s *shape) share(p Path, choose func(*Order) *Order) *shape {
 // an update.
 func (o *Order) Query() Query { return o.query }
 
+// Defer reports whether the page for which [Query.Share] has just made o can be read from an index in t; see [Query.WithIndexes].
+// If so, o stays empty until an [Order.Update] finds no such index. Call Defer before o is used.
+func (o *Order) Defer(t *Tree) bool {
+	o.deferred = o.short && o.query.shape.inIndexOrder(t.root.descend(o.query.at)).items != nil
+	return o.deferred
+}
+
+// isDeferred reports whether the pages of o, which may be nil, are read from an index.
+func (o *Order) isDeferred() bool { return o != nil && o.deferred && o.current.Load() == nil }
+
 // Update makes o hold the children in t, in time proportional to the changes since the last update.
 func (o *Order) Update(t *Tree) {
 	r, s, was := t.root.descend(o.query.at), o.query.shape, o.current.Load()
@@ -86,6 +98,7 @@ func (o *Order) Update(t *Tree) {
 	switch {
 	case r == nil || r.isLeaf() || s.tooWide(r) || s.changesLinked(checked, r):
 		o.current.Store(nil)
+	case o.isDeferred() && s.inIndexOrder(r).items != nil:
 	case was == nil:
 		o.current.Store(&orderVersion{r, newMapState(s, r)})
 	case !sameRecord(was.record, r):

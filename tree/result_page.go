@@ -19,7 +19,7 @@ func (s *shape) isPage() bool {
 // sourceShape returns the shape of the source of the page s.
 func (s *shape) sourceShape() *shape {
 	all := s.selection
-	return setWidth(&shape{form: formKeys, selection: &selection{
+	return setWidth(&shape{form: formKeys, indexes: s.indexes, selection: &selection{
 		match: all.match, where: all.where, order: all.order, sortBy: all.sortBy, limit: noLimit, backwards: all.backwards, typed: all.typed,
 	}})
 }
@@ -36,17 +36,26 @@ func (s *selection) windowOf(l entryList) listWindow {
 
 // newPage evaluates the page s on r.
 func newPage(s *shape, r *record) *mapState {
+	w, indexed := s.indexedWindow(r)
+	if indexed {
+		return pageOf(s, w)
+	}
 	source := s.order.sourceAt(r)
 	if source == nil {
 		source = newMapState(s.sourceShape(), r)
 	}
-	c, w := new(mapState), s.selection.windowOf(source.list)
-	entries := make([]*listEntry, 0, w.remaining)
+	c := pageOf(s, s.selection.windowOf(source.list))
+	c.source, c.sourceOf = c.keep(s, source, r)
+	return c
+}
+
+// pageOf returns the page s with the entries in w, and without a source.
+func pageOf(s *shape, w listWindow) *mapState {
+	c, entries := new(mapState), make([]*listEntry, 0, w.remaining)
 	for ; w.entry() != nil; w.skip(1) {
 		entries = append(entries, c.admit(s, &listEntry{candidate: w.entry().candidate}, nil))
 	}
 	c.list = newEntryList(entries)
-	c.source, c.sourceOf = c.keep(s, source, r)
 	return c
 }
 
@@ -73,7 +82,13 @@ func (c *mapState) nextPage(s *shape, a, b *record) *mapState {
 	case source != nil:
 	case c.source != nil:
 		source = c.source.next(s.sourceShape(), cmp.Or(c.sourceOf, a), b)
+	case s.order.isDeferred() && !c.reachedBy(s, a, b):
+		return c
 	default:
+		w, indexed := s.indexedWindow(b)
+		if indexed {
+			return c.withChanges(s, windowPair{c.list.all(), w})
+		}
 		if source = s.order.sourceAt(b); source == nil {
 			return newPage(s, b)
 		}

@@ -89,6 +89,9 @@ func TestWorkLimitCountsOnlyWhatAnIndexFinds(t *testing.T) {
 				{"n", "POST", "/v1/query", `{"path":"users","query":{"_":"$key","where":{"n":{">":398}}}}`, `["u399","u7"]`},
 				{"n", "POST", "/v1/query", `{"path":"users","query":{"_":"$key","order":{"desc":"n"},"limit":2}}`, `["u7","u399"]`},
 				{"email", "GET", "/v1/watch?path=users&query=" + url.QueryEscape(oneUser), "", `[{"n":700}]`},
+				{"n", "POST", "/v1/query", `{"path":"users","query":{"_":"$key","where":{"$or":[{"n":3},{"$key":"u9"}]}}}`, `["u3","u9"]`},
+				{"n", "POST", "/v1/query", `{"path":"users","query":{"_":"$count","where":{"n":{">":99}}}}`, `"result":301`},
+				{"n", "GET", "/v1/watch?path=users&query=" + url.QueryEscape(`{"_":"$key","order":{"desc":"n"},"limit":2}`), "", `["u7","u399"]`},
 			} {
 				without := firstResult(t.Context(), api, test.method, test.target, test.body)
 				remove := indexUsers(t, node, test.field)

@@ -127,14 +127,21 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (re
 		return release, nil
 	}
 	// A watch that visits only its own entries must not scan all others to be admitted. Narrow finds them
-	// with the node's indexes. Any other watch scans its collection, so an index must not admit it.
-	own, release, err := nodehook.Open(h.node.Internals()).Narrow(ctx, query)
+	// with the node's indexes.
+	internals := nodehook.Open(h.node.Internals())
+	own, release, err := internals.Narrow(ctx, query)
 	if own != nil && !query.MayFollowLinks(own) {
 		t = own
 	}
-	if err == nil && !bounded() {
-		_, err = h.evaluate(ctx, c, query, t)
+	if err != nil || bounded() {
+		return release, err
 	}
+	// An index must not admit a watch that scans its collection.
+	indexes := query.ChooseIndexes(h.indexesFor(query))
+	if indexes != nil && !query.WithIndexes(internals.Indexes).StartsWithin(t, h.cfg.MaxQueryWork) {
+		indexes = nil
+	}
+	_, err = h.evaluate(ctx, c, query, t, indexes...)
 	return release, err
 }
 

@@ -46,6 +46,22 @@ func (r *Registry) IndexedFor(query tree.Query) (*tree.Tree, []tree.Index) {
 	return r.indexes.indexed(query.Searched)
 }
 
+// IndexesFor is like IndexedFor, without the tree.
+func (r *Registry) IndexesFor(query tree.Query) []tree.Index {
+	_, indexes := r.IndexedFor(query)
+	return indexes
+}
+
+// currentIndex returns the index that is the result of q, or the zero Index if it has been removed.
+func (r *Registry) currentIndex(q *watchedQuery) tree.Index {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.mu.queries[q.key] != q {
+		return tree.Index{}
+	}
+	return tree.IndexOf(q.last.Load(), r.mu.tree)
+}
+
 // indexed implements IndexedAt in the registry of the indexes. searched is like tree.Query.Searched.
 func (r *Registry) indexed(searched func(*tree.Tree) iter.Seq2[tree.Path, bool]) (t *tree.Tree, indexes []tree.Index) {
 	r.mu.Lock()
@@ -57,7 +73,8 @@ func (r *Registry) indexed(searched func(*tree.Tree) iter.Seq2[tree.Path, bool])
 	seen := make(map[*watchedQuery]bool)
 	add := func(q *watchedQuery) {
 		if !seen[q] {
-			seen[q], indexes = true, append(indexes, tree.IndexOf(q.last.Load(), t))
+			x := tree.IndexOf(q.last.Load(), t)
+			seen[q], indexes = true, append(indexes, x.WithCache(indexCache{r.past, q, x}))
 		}
 	}
 	for p, below := range searched(t) {

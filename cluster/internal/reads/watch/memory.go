@@ -88,10 +88,13 @@ func (r *Registry) charge(h *holding, bytes, promised int64, required bool) erro
 	return err
 }
 
-// chargeOverIndexes is like tryCharge, but frees the routers' indexes if that makes room.
+// chargeOverIndexes is like tryCharge, but frees past indexes and those of the routers if that makes room.
 func (r *Registry) chargeOverIndexes(h *holding, bytes, promised int64, required bool) error {
 	err := r.tryCharge(h, bytes, promised, required)
 	if err == nil {
+		return nil
+	}
+	if r.past.dropAll() && r.tryCharge(h, bytes, promised, required) == nil {
 		return nil
 	}
 	for _, x := range r.mu.routers {

@@ -34,6 +34,8 @@ type Registry struct {
 	stop    context.CancelCauseFunc
 	// indexes is a registry of its own for the indexes, so that a search never waits for the watches. Its own field is nil.
 	indexes *Registry
+	// past has the versions of the indexes for other trees. Both registries have the same.
+	past *pastIndexes
 	// settled is a revision up to which all subscribers have been notified.
 	settled atomic.Uint64
 
@@ -112,6 +114,7 @@ func (p *passState) unseen() bool { return p.transition.next == p.transition.bef
 type queryKey struct {
 	path, text string
 	route      uint64 // the id of watchedQuery.route, or 0
+	deferred   bool   // of an order: the result of tree.Order.Defer
 }
 
 func keyOf(query tree.Query, rt *route) queryKey {
@@ -138,6 +141,8 @@ func NewLastResult(result *tree.Result) *LastResult {
 func NewRegistry(p *applied.Publisher, a *account.Account) *Registry {
 	r := newRegistry(p, a, make(chan struct{}, 1))
 	r.indexes = newRegistry(p, a, r.watchAdded)
+	r.past = newPastIndexes(a)
+	r.indexes.past = r.past
 	r.running, r.stop = context.WithCancelCause(context.Background())
 	return r
 }
@@ -152,6 +157,7 @@ func newRegistry(p *applied.Publisher, a *account.Account, watchAdded chan struc
 // Run keeps the results up to date until ctx is done, and then wakes all subscribers.
 func (r *Registry) Run(ctx context.Context) {
 	defer r.wakeAll()
+	defer r.past.dropAll()
 	for ctx.Err() == nil {
 		_, changed, _ := r.states.Observe()
 		if !r.Advance() {
@@ -161,6 +167,8 @@ func (r *Registry) Run(ctx context.Context) {
 		case <-changed:
 		case <-r.shedding:
 			r.endShed()
+		case <-r.past.due.C:
+			r.past.review(r.indexes.currentIndex)
 		case <-ctx.Done():
 		}
 	}

@@ -140,6 +140,9 @@ func (r *Registry) endFlight(key flightKey, f *flight) {
 
 // evaluate evaluates query without holding the registry's lock, and adds s to it.
 func (r *Registry) evaluate(ctx context.Context, s *Subscriber, query tree.Query, key queryKey, rt *route) (err error) {
+	if !s.options.index {
+		query = query.WithIndexes(r.IndexesFor)
+	}
 	var orders []*sharedOrder
 	query = query.Share(func(fresh *tree.Order) *tree.Order {
 		if err != nil {
@@ -253,7 +256,11 @@ func (q *watchedQuery) addOwner(s *Subscriber, n int) {
 // useOrder returns the shared order that is equal to fresh, and counts the caller as its user. If
 // there is none, fresh becomes that order. It reads the slice of rt, which may be nil.
 func (r *Registry) useOrder(ctx context.Context, fresh *tree.Order, rt *route, role Role) (o *sharedOrder, err error) {
-	key := keyOf(fresh.Query(), rt)
+	key, sorted := keyOf(fresh.Query(), rt), fresh.Query()
+	key.deferred = fresh.Defer(within(rt.current(), r.states.Tree()))
+	if key.deferred {
+		sorted = tree.Subtree(sorted.Path()) // needs no memory
+	}
 	join := func() (bool, error) {
 		if o = r.mu.orders[key]; o != nil {
 			o.users++
@@ -261,7 +268,7 @@ func (r *Registry) useOrder(ctx context.Context, fresh *tree.Order, rt *route, r
 		return o != nil, nil
 	}
 	err = r.joinOrEvaluate(ctx, flightKey{queryKey: key, order: true}, role, join, func() error {
-		current, release, err := r.reserve(ctx, fresh.Query(), role, func() *tree.Tree { return within(rt.current(), r.states.Tree()) })
+		current, release, err := r.reserve(ctx, sorted, role, func() *tree.Tree { return within(rt.current(), r.states.Tree()) })
 		defer release()
 		if err != nil {
 			return err
