@@ -117,18 +117,8 @@ func (s gstateStore) countOnPlan(plan string) (int64, error) {
 }
 
 func (s gstateStore) signUp(r row) (int64, error) {
-	taken := errors.New("taken")
-	_, err := s.node.Transact(s.ctx, func(tx *cluster.Tx) error {
-		page, err := s.accounts.FindIn(tx, cluster.Search{Where: tree.Field("email").Equals(r.Email), Limit: 1})
-		if err != nil {
-			return err
-		}
-		if len(page.Entries) > 0 {
-			return taken
-		}
-		return s.accounts.Ref(r.key).PutIn(tx, r.account)
-	})
-	if errors.Is(err, taken) {
+	_, err := s.accounts.Unique("email").Insert(s.ctx, r.key, r.account)
+	if errors.Is(err, cluster.ErrDuplicate) {
 		return 0, nil
 	}
 	return 1, err
