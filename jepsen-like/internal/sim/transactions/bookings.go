@@ -17,7 +17,7 @@ const (
 
 // Bookings tests transactions for phantoms. A guest books a place under a unique key if the room's
 // list is short enough. Two transactions that see the same list conflict only through the list
-// itself. Other guests book numbered seats, several in one transaction.
+// itself. Other guests book numbered seats, several in one transaction, or sign up with an address that must be unique.
 type Bookings struct {
 	mu           sync.Mutex
 	guests, done int
@@ -32,7 +32,7 @@ func (b *Bookings) Step(c *world.Client, n world.Node) {
 	ctx, cancel := c.Timeout()
 	defer cancel()
 	var err error
-	switch c.Choose("call", 2, 4, 1, 4) {
+	switch c.Choose("call", 2, 4, 1, 4, 4) {
 	case 0:
 		b.look(ctx, c, n)
 		return
@@ -42,8 +42,10 @@ func (b *Bookings) Step(c *world.Client, n world.Node) {
 	case 2:
 		guest := b.next()
 		_, err = n.Transact(ctx, func(v world.View) error { return bookByTree(v, n, room, guest) })
-	default:
+	case 3:
 		err = changeSeats(ctx, c, n)
+	default:
+		err = changeAccounts(ctx, c, n)
 	}
 	if err == nil {
 		b.made()
@@ -86,7 +88,7 @@ func (b *Bookings) made() {
 	b.done++
 }
 
-// look counts the guests of all rooms.
+// look counts the guests of all rooms, and the owners of all addresses.
 func (b *Bookings) look(ctx context.Context, c *world.Client, n world.Node) {
 	state, err := n.Read(ctx)
 	if err != nil {
@@ -102,6 +104,7 @@ func (b *Bookings) count(on string, state *tree.Tree) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.done++
+	b.findings = append(b.findings, sharedAddresses(on, state)...)
 	for room := range rooms {
 		if item, _ := state.Get(roomPath(room)); item.Len() > places {
 			b.findings = append(b.findings, fmt.Sprintf("on %s, room %d is overbooked: it has %d guests at revision %d, want at most %d", on, room, item.Len(), state.Revision(), places))
