@@ -123,8 +123,8 @@ func TestSearchesOfALargeMapIgnoreOtherEntries(t *testing.T) {
 	})
 }
 
-// BenchmarkSignUp measures a transaction that searches for an address and writes an account.
-func BenchmarkSignUp(b *testing.B) {
+// BenchmarkFindInAndPut measures a transaction that searches for an address and writes an account.
+func BenchmarkFindInAndPut(b *testing.B) {
 	for _, size := range []int{100_000, 1_000_000} {
 		b.Run(fmt.Sprint("accounts=", size), func(b *testing.B) {
 			node := scenarios.OpenReal(b, 1, scenarios.NoHistory)[0]
