@@ -123,7 +123,10 @@ func (o Operation) impliedAction() Action {
 		}
 	}
 	if o.Kind == OpQuota {
-		if name, arguments["path"] = ActionQuotaSet, auditPath(o.Path); o.Value.Len() == 0 {
+		quota, _ := quotaOf(o.Path, o.Value)
+		name, arguments["path"] = ActionQuotaSet, quota.text(auditPath)
+		delete(arguments, quotaWildcards)
+		if quota.Quota == (Quota{}) {
 			name = ActionQuotaRemove
 		}
 	}

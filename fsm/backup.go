@@ -22,7 +22,7 @@ const (
 	// declaredBackupVersion has the same layout, and operations that need DeclareLevel. A backup without
 	// them keeps the first version, which every release can read.
 	declaredBackupVersion = 2
-	// keepsBackupVersion has the same layout again, and on-leave operations that need KeepLevel.
+	// keepsBackupVersion has the same layout again, and on-leave operations or quota patterns that need level 10.
 	keepsBackupVersion = 3
 )
 

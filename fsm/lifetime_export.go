@@ -38,7 +38,7 @@ func (s State) Lasting() []Operation {
 	}
 	lifetimeOps = append(append(lifetimeOps, declarations...), deletes...)
 	for _, quota := range quotas {
-		lifetimeOps = append(lifetimeOps, Operation{Kind: OpQuota, Path: quota.Path, Value: quota.Value()})
+		lifetimeOps = append(lifetimeOps, quota.Operation())
 	}
 	return lifetimeOps
 }

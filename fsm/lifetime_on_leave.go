@@ -66,10 +66,12 @@ func (d *Draft) runOnLeave(encoded []byte, cost int64) int {
 	operations := decodeList(&decoder, MaxLeave, decodeFlatOperation)
 	d.lifetimes.must(decoder.end())
 	undo, before := d.savepoint()
+	var added []scope
 	for i, operation := range operations {
 		_, err = d.operateWithinBudget(operation)
 		switch {
 		case err == nil:
+			added = d.appendAdded(added, &operation)
 		case d.level < ProtectLevel || !errors.Is(err, tree.ErrNotFound):
 			undo()
 			d.reportDroppedLeave(Answer{Code: codeOf(err), At: uint32(i + 1), Results: limitValue(err)}, operations)
@@ -81,10 +83,10 @@ func (d *Draft) runOnLeave(encoded []byte, cost int64) int {
 	if !d.cost.enforced {
 		return len(operations)
 	}
-	over := d.overQuota(operations, before, d.onLeaveExcuse)
-	if over != nil {
+	rejection, failed := d.checkQuotas(operations, added, before, d.onLeaveExcuse, 0, false)
+	if failed {
 		undo()
-		d.reportDroppedLeave(over.answer(operations, 0, false), operations)
+		d.reportDroppedLeave(rejection, operations)
 	}
 	return len(operations)
 }

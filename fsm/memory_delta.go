@@ -323,7 +323,7 @@ func (p *growthPass) missing(o Operation, price int64) int64 {
 		record, added := m.record(s, o.Path, true), p.release.sizeOf(o).onLeave
 		m.add(added-min(added, p.replacedOnLeave(record)), false)
 	case OpQuota:
-		quota, exists := s.Settings.Get(tree.Path{settingQuotas, itemKey(o.Path)})
+		quota, exists := s.Settings.Get(quotaKey(o.Path, o.wildcards()))
 		limits, _ := quota.Child(quotaLimits)
 		m.add(sizeOfPath(o.Path).quota(), exists)
 		m.add(int64(o.Value.Len())*fieldMemory, limits.Len() >= o.Value.Len())

@@ -70,7 +70,7 @@ const (
 	// [Machine.OnDroppedLeave].
 	OpOnLeave OperationKind = 18
 	// OpQuota sets the [Quota] of Path, whether or not an item exists there. An empty
-	// object removes the quota. It requires feature level 1.
+	// object removes the quota. It requires feature level 1. [PathQuota.Operation] encodes a pattern.
 	OpQuota OperationKind = 19
 	// OpSettings changes the cluster [Settings] that Value contains and leaves the
 	// others alone. Path must be empty. It requires feature level 1.
@@ -273,7 +273,7 @@ func (o *Operation) validate(from provenance) error {
 			return fmt.Errorf("%w: %v takes an empty path and an existing revision, not %.40s", tree.ErrInvalid, o.Kind, o.Value)
 		}
 	case OpQuota:
-		_, err := quotaOf(o.Value)
+		_, err := quotaOf(o.Path, o.Value)
 		return err
 	case OpSettings:
 		if len(o.Path) > 0 {

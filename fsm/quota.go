@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 
 	"example.com/gstate/tree"
 )
@@ -18,7 +19,7 @@ import (
 // ErrQuota means that a write would exceed a quota. See [QuotaError].
 var ErrQuota = errors.New("over quota")
 
-// MaxQuotas is the maximum number of quotas in a cluster.
+// MaxQuotas is the maximum number of quotas in a cluster. A pattern counts as one.
 const MaxQuotas = 1024
 
 // Usage is the size of a subtree, as quotas measure it.
@@ -41,8 +42,11 @@ type Quota Usage
 
 // PathQuota is a quota together with its path.
 type PathQuota struct {
-	// Path is the root of the limited subtree.
+	// Path is the root of the limited subtree, or a pattern of such roots.
 	Path tree.Path
+	// Wildcards has bit i set if key i of Path matches any key. Such a key is "*". If it is not 0, the
+	// quota is a pattern, and requires [QuotaPatternLevel].
+	Wildcards uint64
 	// Quota holds the limits.
 	Quota
 }
@@ -72,37 +76,57 @@ func (q Quota) Share(usage Usage) float64 {
 }
 
 // Value returns q as the value of an [OpQuota] operation.
-func (q Quota) Value() tree.Value {
+func (q Quota) Value() tree.Value { return tree.ObjectValue(q.limitValues()) }
+
+// limitValues returns the limits that are set, by their names.
+func (q Quota) limitValues() map[string]tree.Value {
 	members := make(map[string]tree.Value)
 	for i, limit := range Usage(q).fields() {
 		if limit > 0 {
 			members[quotaFields[i]] = tree.IntValue(int64(min(limit, math.MaxInt64)))
 		}
 	}
-	return tree.ObjectValue(members)
+	return members
 }
 
-// quotaOf is the inverse of Quota.Value.
-func quotaOf(value tree.Value) (Quota, error) {
+// quotaOf is the inverse of PathQuota.Operation.
+func quotaOf(path tree.Path, value tree.Value) (PathQuota, error) {
 	var limits [len(quotaFields)]uint64
 	known := 0
+	wildcards, isPattern := value.Get(quotaWildcards)
+	if isPattern {
+		known++
+		err := checkWildcards(path, wildcards)
+		if err != nil {
+			return PathQuota{}, err
+		}
+	}
 	for i, name := range quotaFields {
 		member, ok := value.Get(name)
 		if !ok {
 			continue
 		}
 		if known++; member.Kind() != tree.Int || member.Int() < 1 {
-			return Quota{}, fmt.Errorf("%w: quota of %v %s; the limit must be an integer from 1 to %d", tree.ErrInvalid, member, name, int64(math.MaxInt64))
+			return PathQuota{}, fmt.Errorf("%w: quota of %v %s; the limit must be an integer from 1 to %d", tree.ErrInvalid, member, name, int64(math.MaxInt64))
 		}
 		limits[i] = uint64(member.Int())
 	}
 	if value.Kind() != tree.Object || value.Len() != known {
-		return Quota{}, fmt.Errorf("%w: a quota must be an object with only the fields items, bytes and children; got %v", tree.ErrInvalid, value)
+		return PathQuota{}, fmt.Errorf("%w: a quota must be an object with only the fields items, bytes and children; got %v", tree.ErrInvalid, value)
 	}
-	return Quota{limits[0], limits[1], limits[2]}, nil
+	return PathQuota{path, uint64(wildcards.Int()), Quota{limits[0], limits[1], limits[2]}}, nil
 }
 
-// Quotas returns all quotas, sorted by path.
+// quotaKey returns the place of a quota in the settings tree.
+func quotaKey(path tree.Path, wildcards uint64) tree.Path {
+	key := itemKey(path)
+	if wildcards != 0 {
+		key += "-" + strconv.FormatUint(wildcards, 16)
+	}
+	return tree.Path{settingQuotas, key}
+}
+
+// Quotas returns all quotas and patterns, sorted by path.
 func (s State) Quotas() []PathQuota { return quotasIn(s.Settings) }
 
 // quotasIn returns the quotas in a settings tree, sorted by path, so that those in
@@ -114,9 +138,9 @@ func quotasIn(settings *tree.Tree) []PathQuota {
 		encoded, _ := item.Child(quotaPath)
 		path, _, _ := tree.ConsumePath(encoded.Value().Bytes()) // written by setQuota
 		limits, _ := item.Child(quotaLimits)
-		quota, _ := quotaOf(limits.Value())
-		all = append(all, PathQuota{path, quota})
+		quota, _ := quotaOf(path, limits.Value())
+		all = append(all, quota)
 	}
-	slices.SortFunc(all, func(a, b PathQuota) int { return slices.CompareFunc(a.Path, b.Path, tree.CompareKeys) })
+	slices.SortStableFunc(all, func(a, b PathQuota) int { return slices.CompareFunc(a.Path, b.Path, tree.CompareKeys) })
 	return all
 }

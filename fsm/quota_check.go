@@ -40,6 +40,17 @@ func (n *quotaNode) own(depth int) []PathQuota {
 	return nil
 }
 
+// at returns the quota at path below the root n, or nil.
+func (n *quotaNode) at(path tree.Path) []PathQuota {
+	for _, key := range path {
+		n = n.beneath[key]
+		if n == nil {
+			return nil
+		}
+	}
+	return n.own(len(path))
+}
+
 // affected iterates over the quotas that a write to path can exceed: those at its
 // ancestors, at path and below it.
 func (n *quotaNode) affected(path tree.Path) iter.Seq[PathQuota] {
@@ -98,10 +109,13 @@ func (d *Draft) nearQuota(operations []Operation) bool {
 	if slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind == OpQuota }) {
 		return true
 	}
+	growth := uint64(d.size) * growthPerByte
+	if d.nearPattern(operations, growth) {
+		return true
+	}
 	if len(d.currentRules().quotas.all) == 0 {
 		return false
 	}
-	growth := uint64(d.size) * growthPerByte
 	for quota := range d.affectedQuotas(operations) {
 		item, _ := d.edit.Get(quota.Path)
 		if quota.exceeded(UsageOf(item), growth) {
@@ -131,16 +145,25 @@ func (d *Draft) overQuota(operations []Operation, before tree.Mark, excused excu
 		if !quota.exceeded(UsageOf(item), 0) {
 			continue
 		}
-		previous, _ := before.Get(quota.Path)
-		over := quota.violated(UsageOf(item), UsageOf(previous))
-		if over == nil && excused != nil && d.addsSpare() {
-			over = quota.violated(UsageOf(item), Usage{})
-		}
-		if over != nil && (excused == nil || !excused(quota, UsageOf(previous), UsageOf(item))) {
+		over := d.unexcused(quota, item, before, excused)
+		if over != nil {
 			return over
 		}
 	}
 	return nil
+}
+
+// unexcused returns an error if item, which is at the quota's path, has grown beyond it without an excuse.
+func (d *Draft) unexcused(quota PathQuota, item tree.Item, before tree.Mark, excused excuse) *QuotaError {
+	previous, _ := before.Get(quota.Path)
+	over := quota.violated(UsageOf(item), UsageOf(previous))
+	if over == nil && excused != nil && d.addsSpare() {
+		over = quota.violated(UsageOf(item), Usage{})
+	}
+	if over != nil && excused != nil && excused(quota, UsageOf(previous), UsageOf(item)) {
+		return nil
+	}
+	return over
 }
 
 // violated returns an error for the first measure in which usage exceeds both q and the previous
@@ -164,7 +187,7 @@ func (s State) CheckQuotas(t *tree.Tree, path tree.Path) error {
 	}
 	old, existed := s.Tree.Get(path)
 	next, exists := t.Get(path)
-	for _, quota := range s.Quotas() {
+	violated := func(quota PathQuota) *QuotaError {
 		item, _ := s.Tree.Get(quota.Path)
 		usage := UsageOf(item)
 		if quota.Path.HasPrefix(path) {
@@ -179,9 +202,23 @@ func (s State) CheckQuotas(t *tree.Tree, path tree.Path) error {
 				}
 			}
 		}
-		if over := quota.violated(usage, UsageOf(item)); over != nil {
+		return quota.violated(usage, UsageOf(item))
+	}
+	rules, free := s.parsedRules(), new(meter)
+	for _, quota := range rules.quotas.all {
+		over := violated(quota)
+		if over != nil {
 			return over
 		}
 	}
-	return nil
+	var err error
+	w := matchWalk{free, func(pattern PathQuota, at tree.Path, _ tree.Item) bool {
+		over := violated(PathQuota{Path: at, Quota: pattern.Quota})
+		if over != nil && rules.governs(pattern, at, free) {
+			over.Path, err = slices.Clone(at), over
+		}
+		return err == nil
+	}}
+	w.start(rules.patterns, t.Root(), subtreeScope(path))
+	return err
 }

@@ -12,7 +12,8 @@ import "example.com/gstate/tree"
 // or one write may have half of it, which is enough for the largest barrier.
 var quotaRoom = Usage{Items: 2048, Bytes: 512 << 10, Children: 2048}
 
-// excuse decides whether a write may raise the usage from previous to now, which violates quota.
+// excuse decides whether a write may raise the usage from previous to now, which violates quota. For a
+// pattern, the quota has the path of the matching item.
 type excuse func(quota PathQuota, previous, now Usage) bool
 
 // coordinationExcuse returns the excuse of t, or nil if t gets no room. It must be called before t is applied.
@@ -27,7 +28,7 @@ func (d *Draft) coordinationExcuse(t Transaction) excuse {
 		entries = UsageOf(container)
 	}
 	return func(quota PathQuota, previous, now Usage) bool {
-		base, recorded := d.quotaBase(quota.Path)
+		base, recorded := d.quotaBase(quota)
 		updated := base
 		for i, limit := range Usage(quota.Quota).fields() {
 			if limit == 0 {
@@ -45,7 +46,7 @@ func (d *Draft) coordinationExcuse(t Transaction) excuse {
 			}
 		}
 		if updated != base {
-			d.setQuotaBase(quota.Path, updated)
+			d.setQuotaBase(quota, updated)
 		}
 		return true
 	}
@@ -64,22 +65,31 @@ func (d *Draft) onLeaveExcuse(quota PathQuota, previous, now Usage) bool {
 	if (PathQuota{Quota: quota.forOnLeave()}).violated(now, previous) != nil {
 		return false
 	}
-	if base, recorded := d.quotaBase(quota.Path); recorded {
+	if base, recorded := d.quotaBase(quota); recorded {
 		for i, usage := range now.fields() {
 			if was := previous.fields()[i]; usage > was && base[i] > 0 {
 				base[i] = max(base[i], min(usage, base[i]+usage-was))
 			}
 		}
-		d.setQuotaBase(quota.Path, base)
+		d.setQuotaBase(quota, base)
 	}
 	return true
 }
 
-func quotaBaseKey(path tree.Path) tree.Path { return tree.Path{settingQuotaBases, itemKey(path)} }
+// atMatchBases is the place in the settings tree of the bases of items that patterns limit.
+var atMatchBases = tree.Path{settingQuotaBases, settingMatchBases}
 
-// quotaBase returns the base of the quota at path, in the order of quotaFields.
-func (d *Draft) quotaBase(path tree.Path) (base [3]uint64, recorded bool) {
-	item, recorded := d.settings.Get(quotaBaseKey(path))
+// baseKey returns the place of the base of q, whose path is that of an item.
+func (q PathQuota) baseKey() tree.Path {
+	if q.Wildcards != 0 {
+		return atMatchBases.Child(itemKey(q.Path))
+	}
+	return tree.Path{settingQuotaBases, itemKey(q.Path)}
+}
+
+// quotaBase returns the base of a quota, in the order of quotaFields.
+func (d *Draft) quotaBase(quota PathQuota) (base [3]uint64, recorded bool) {
+	item, recorded := d.settings.Get(quota.baseKey())
 	for i, name := range quotaFields {
 		field, _ := item.Child(name)
 		base[i] = uint64(field.Value().Int())
@@ -87,8 +97,37 @@ func (d *Draft) quotaBase(path tree.Path) (base [3]uint64, recorded bool) {
 	return base, recorded
 }
 
-func (d *Draft) setQuotaBase(path tree.Path, base [3]uint64) {
-	d.writeSetting(quotaBaseKey(path), Quota{base[0], base[1], base[2]}.Value())
+func (d *Draft) setQuotaBase(quota PathQuota, base [3]uint64) {
+	key, fields := quota.baseKey(), Quota{base[0], base[1], base[2]}.limitValues()
+	if quota.Wildcards != 0 {
+		fields[quotaPath] = tree.BytesValue(tree.AppendPath(nil, quota.Path))
+		// One change can record many bases, so each pays for checking two others. The keys are hashes.
+		bases, _ := d.settings.Get(atMatchBases)
+		position := uint64(bases.Position(key[len(key)-1]))
+		d.freeMatchBase(position)
+		d.freeMatchBase(position + 1)
+	}
+	d.writeSetting(key, tree.ObjectValue(fields))
+}
+
+// freeMatchBase removes one base of a pattern's match if its item is gone. position wraps around. Each change checks
+// one base, so that a removal of any number of items costs nothing. Until then a new item at that path inherits
+// the base, as under a quota of its own.
+func (d *Draft) freeMatchBase(position uint64) {
+	bases, _ := d.settings.Get(atMatchBases)
+	if bases.Len() == 0 {
+		return
+	}
+	for key, base := range bases.ChildrenFrom(int(position % uint64(bases.Len()))) {
+		encoded, _ := base.Child(quotaPath)
+		path, _, _ := tree.ConsumePath(encoded.Value().Bytes()) // written by setQuotaBase
+		d.cost.charge(checkCost + pathCost(path))
+		_, exists := d.edit.Get(path)
+		if !exists {
+			d.writeSetting(atMatchBases.Child(key), tree.NullValue())
+		}
+		return
+	}
 }
 
 // forgetQuotaBases removes the recorded bases at or below key in the settings tree.

@@ -54,7 +54,7 @@ func TestRestoreMergesQuotas(t *testing.T) {
 	}
 	saved, m := withQuotas(1, "a", "b").State(), withQuotas(2, "b", "c")
 	restoreInto(t, m, Backup{Tree: saved.Tree, Lives: saved.Lasting()})
-	want := []PathQuota{{tree.Path{"a"}, Quota{Items: 1}}, {tree.Path{"b"}, Quota{Items: 1}}, {tree.Path{"c"}, Quota{Items: 2}}}
+	want := []PathQuota{{tree.Path{"a"}, 0, Quota{Items: 1}}, {tree.Path{"b"}, 0, Quota{Items: 1}}, {tree.Path{"c"}, 0, Quota{Items: 2}}}
 	if got := m.State().Quotas(); !reflect.DeepEqual(got, want) {
 		t.Errorf("the quotas are %v, want %v", got, want)
 	}

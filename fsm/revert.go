@@ -154,7 +154,7 @@ func buildRevert(base *tree.Tree, path tree.Path, in revertInputs, source io.Rea
 
 // revert applies a KindRevert. p may be nil. A rejection names the revert as one operation after the
 // conditions. As for a restore, the cost is bounded by the size of the parts, which the leader has admitted.
-// From ProtectLevel on, the command also visits each lifetime at or below its path once.
+// From ProtectLevel on, the command also visits each lifetime at or below its path once, and each match of a quota pattern.
 func (d *Draft) revert(c Command, p *Preparation) Answer {
 	source, rejection := d.takeStaged(c)
 	if source == nil {
@@ -177,9 +177,13 @@ func (d *Draft) revert(c Command, p *Preparation) Answer {
 		undo()
 		return Answer{Code: codeOf(err), At: uint32(len(c.Conditions) + 1), Results: limitValue(err), Revision: d.edit.Revision()}
 	}
-	if over := d.overQuota(put, before, nil); over != nil {
+	reverted, _ := d.edit.Get(c.Path)
+	unlimited := d.cost.spent
+	d.cost.spent = -revertMatchCost * int64(reverted.Count())
+	rejection, failed := d.checkQuotas(put, []scope{subtreeScope(c.Path)}, before, nil, len(c.Conditions), false)
+	d.cost.spent = unlimited
+	if failed {
 		undo()
-		rejection = over.answer(put, len(c.Conditions), false)
 		rejection.Revision = d.edit.Revision()
 		return rejection
 	}

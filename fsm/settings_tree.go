@@ -10,8 +10,9 @@ import (
 // that snapshots and transaction rollbacks take constant time:
 //
 //	level       the feature level; absent at level 0
-//	quotas.KEY  {"path", "limits"}: a quota, keyed by the hash of its path
+//	quotas.KEY  {"path", "limits"}: a quota, keyed by quotaKey
 //	bases.KEY   {"items", "bytes", "children"}: where a quota's room for coordination starts
+//	bases.matches.KEY  the same and "path", for an item that a pattern limits; from level 10
 //	chosen      the configured settings, as Settings.Value encodes them
 //	cursors.KEY the path of a cursor, keyed by its hash
 //	compacted   the revision before which the history is discarded
@@ -26,6 +27,7 @@ const (
 	settingCursors, settingCompacted               = "cursors", "compacted"
 	settingQuotaBases, settingRestored             = "bases", "restored"
 	settingOrigin, settingAncestors                = "origin", "ancestors"
+	settingMatchBases                              = "matches"
 	quotaPath, quotaLimits                         = "path", "limits"
 )
 
@@ -33,10 +35,11 @@ const (
 type rules struct {
 	// settings is the tree from which they were parsed.
 	settings *tree.Tree
-	// list is the item of that tree from which the quota trie was built.
-	list   tree.Item
-	quotas *quotaNode
-	limits Settings
+	// list is the item of that tree from which the tries were built.
+	list     tree.Item
+	quotas   *quotaNode
+	patterns *patternNode
+	limits   Settings
 	// manyCursors is the result of manyCursorsIn.
 	manyCursors bool
 }
@@ -44,15 +47,30 @@ type rules struct {
 // currentRules returns the rules for the current settings, parsing them again if they
 // have changed.
 func (d *Draft) currentRules() *rules {
-	if d.rules.settings != d.settings {
-		list, _ := d.settings.Get(tree.Path{settingQuotas})
-		if d.rules.quotas == nil || d.rules.list != list {
-			d.rules.quotas = newQuotaNode(quotasIn(d.settings), 0)
-		}
-		d.rules.settings, d.rules.list, d.rules.limits = d.settings, list, settingsIn(d.settings)
-		d.rules.manyCursors = manyCursorsIn(d.settings)
-	}
+	d.rules.update(d.settings)
 	return &d.rules
+}
+
+// update makes r the rules of a settings tree. It modifies no trie, because states share them.
+func (r *rules) update(settings *tree.Tree) {
+	if r.settings == settings {
+		return
+	}
+	list, _ := settings.Get(tree.Path{settingQuotas})
+	if r.quotas == nil || r.list != list {
+		var exact []PathQuota
+		r.patterns = nil
+		for _, quota := range quotasIn(settings) {
+			if quota.Wildcards == 0 {
+				exact = append(exact, quota)
+			} else {
+				r.patterns = r.patterns.add(quota, 0)
+			}
+		}
+		r.quotas = newQuotaNode(exact, 0)
+	}
+	r.settings, r.list, r.limits = settings, list, settingsIn(settings)
+	r.manyCursors = manyCursorsIn(settings)
 }
 
 // limits returns the configured settings. It avoids parsing the quotas, which a transaction may
@@ -107,20 +125,29 @@ func (d *Draft) writeSetting(path tree.Path, value tree.Value) {
 	d.settings = edit.Tree()
 }
 
-// setQuota sets the quota of a path, or removes it.
+// setQuota sets the quota of a path or pattern, or removes it.
 func (d *Draft) setQuota(o Operation) error {
-	key := tree.Path{settingQuotas, itemKey(o.Path)}
+	quota, _ := quotaOf(o.Path, o.Value) // validated
+	key, removes := quotaKey(o.Path, quota.Wildcards), quota.Quota == Quota{}
 	_, exists := d.settings.Get(key)
-	if list, _ := d.settings.Get(key[:1]); o.Value.Len() > 0 && !exists && list.Len() >= MaxQuotas {
+	if list, _ := d.settings.Get(key[:1]); !removes && !exists && list.Len() >= MaxQuotas {
 		return fmt.Errorf("%w: the cluster already has the maximum of %d quotas", tree.ErrTooLarge, MaxQuotas)
 	}
 	if exists {
 		d.implied.quotas -= parsedQuotaMemory(o.Path)
 	}
-	if limits, _ := d.settings.Get(key.Child(quotaLimits)); !limits.Value().Equal(o.Value) {
-		d.forgetQuotaBases(quotaBaseKey(o.Path))
+	limits, _ := d.settings.Get(key.Child(quotaLimits))
+	switch {
+	case limits.Value().Equal(o.Value):
+	case quota.Wildcards == 0:
+		d.forgetQuotaBases(quota.baseKey())
+		if exists {
+			d.forgetQuotaBases(atMatchBases.Child(key[1])) // a pattern may take over, at another usage
+		}
+	case exists || !removes:
+		d.forgetQuotaBases(atMatchBases)
 	}
-	if o.Value.Len() == 0 {
+	if removes {
 		d.writeSetting(key, tree.NullValue())
 		return nil
 	}

@@ -1,0 +1,242 @@
+package fsm
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"example.com/gstate/tree"
+)
+
+// A quota with wildcards is a pattern. It limits each matching item separately, and stores nothing for
+// an item, because usage takes constant time. One quota governs a path: its own, or else the pattern that
+// has a literal key where the other matching patterns have their first different wildcard.
+
+const (
+	// quotaWildcards is the field of an OpQuota's value that holds PathQuota.Wildcards.
+	quotaWildcards = "wildcards"
+	// wildcardKey stands for a wildcard in the path of a pattern.
+	wildcardKey = "*"
+)
+
+// isWildcard reports whether key i of the quota's path matches any key.
+func (q PathQuota) isWildcard(i int) bool { return q.Wildcards>>i&1 == 1 }
+
+// Pattern returns the quota's path as text, with a bare * for each wildcard.
+func (q PathQuota) Pattern() string { return q.text(tree.Path.String) }
+
+// text is like Pattern, but formats each literal key with format.
+func (q PathQuota) text(format func(tree.Path) string) string {
+	keys := slices.Clone(q.Path)
+	for i := range keys {
+		if !q.isWildcard(i) {
+			keys[i] = format(q.Path[i : i+1])
+		}
+	}
+	return strings.Join(keys, ".")
+}
+
+// Operation returns the [OpQuota] that sets q, or removes it if it has no limits.
+func (q PathQuota) Operation() Operation {
+	fields := q.limitValues()
+	if q.Wildcards != 0 {
+		fields[quotaWildcards] = tree.IntValue(int64(q.Wildcards))
+	}
+	return Operation{Kind: OpQuota, Path: q.Path, Value: tree.ObjectValue(fields)}
+}
+
+// wildcards returns PathQuota.Wildcards for an OpQuota, and 0 for other operations.
+func (o *Operation) wildcards() uint64 {
+	if o.Kind != OpQuota {
+		return 0
+	}
+	field, _ := o.Value.Get(quotaWildcards)
+	return uint64(field.Int())
+}
+
+// checkWildcards returns an error unless field is a valid encoding of the wildcards of path.
+func checkWildcards(path tree.Path, field tree.Value) error {
+	var possible uint64
+	for i, key := range path {
+		if key == wildcardKey {
+			possible |= 1 << i
+		}
+	}
+	if field.Kind() != tree.Int || field.Int() < 1 || uint64(field.Int())&^possible != 0 {
+		return fmt.Errorf("%w: the wildcards of a quota must be a positive integer with a bit only for keys that are *; got %.40s", tree.ErrInvalid, field)
+	}
+	return nil
+}
+
+// patternNode is a node in the trie of patterns. A nil node has no patterns.
+type patternNode struct {
+	// pattern ends at this node. It has no wildcards if none does.
+	pattern PathQuota
+	// keys has the keys of literal, in a deterministic order.
+	keys     []string
+	literal  map[string]*patternNode
+	wildcard *patternNode
+}
+
+// add adds a pattern to the trie whose root is n, and returns the root.
+func (n *patternNode) add(q PathQuota, depth int) *patternNode {
+	if n == nil {
+		n = &patternNode{literal: make(map[string]*patternNode)}
+	}
+	switch {
+	case depth == len(q.Path):
+		n.pattern = q
+	case q.isWildcard(depth):
+		n.wildcard = n.wildcard.add(q, depth+1)
+	default:
+		key := q.Path[depth]
+		if n.literal[key] == nil {
+			n.keys = append(n.keys, key)
+		}
+		n.literal[key] = n.literal[key].add(q, depth+1)
+	}
+	return n
+}
+
+// find returns the most specific node at which a pattern matches path, or nil.
+func (n *patternNode) find(path tree.Path, cost *meter) *patternNode {
+	if n == nil || len(path) == 0 && n.pattern.Wildcards == 0 {
+		return nil
+	}
+	if len(path) == 0 {
+		return n
+	}
+	cost.charge(pathCost(path[:1]))
+	found := n.literal[path[0]].find(path[1:], cost)
+	if found == nil {
+		found = n.wildcard.find(path[1:], cost)
+	}
+	return found
+}
+
+// governing returns the quota that applies to path, with its own path and wildcards.
+func (r *rules) governing(path tree.Path, cost *meter) (quota PathQuota, ok bool) {
+	cost.charge(pathCost(path))
+	own := r.quotas.at(path)
+	if len(own) > 0 {
+		return own[0], true
+	}
+	node := r.patterns.find(path, cost)
+	if node == nil {
+		return PathQuota{}, false
+	}
+	return node.pattern, true
+}
+
+// governs reports whether no other quota overrides pattern at path, which it matches.
+func (r *rules) governs(pattern PathQuota, path tree.Path, cost *meter) bool {
+	quota, _ := r.governing(path, cost)
+	return quota.Wildcards == pattern.Wildcards
+}
+
+// scope is the part of a tree that a write can enlarge: the items along path, and below it those that value names.
+// An array names all items below its own, and a leaf none.
+type scope struct {
+	path  tree.Path
+	value tree.Value
+}
+
+// subtreeScope returns the scope of the whole subtree at path.
+func subtreeScope(path tree.Path) scope { return scope{path, tree.ArrayValue()} }
+
+// child returns the scope within a child of the scope's root, and reports whether it includes that child.
+func (s scope) child(key string) (within scope, included bool) {
+	switch {
+	case len(s.path) > 0:
+		return scope{s.path[1:], s.value}, key == s.path[0]
+	case s.value.Kind() == tree.Object:
+		within.value, included = s.value.Get(key)
+		return within, included
+	}
+	return s, s.value.Kind() == tree.Array
+}
+
+// matchWalk visits the existing items that match a pattern, whether or not another quota overrides it.
+type matchWalk struct {
+	// cost is charged for each step. The walk ends if it is enforced and exhausted.
+	cost *meter
+	// visit reports whether to continue. It must not retain path.
+	visit func(pattern PathQuota, path tree.Path, item tree.Item) bool
+}
+
+// walk visits the matches of n within s at and below item, which is at path. It reports whether it has finished.
+func (w *matchWalk) walk(n *patternNode, path tree.Path, item tree.Item, s scope) bool {
+	if n.pattern.Wildcards != 0 && !w.visit(n.pattern, path, item) {
+		return false
+	}
+	if len(s.path) > 0 {
+		return w.step(n.literal[s.path[0]], path, item, s.path[0], s) && w.step(n.wildcard, path, item, s.path[0], s)
+	}
+	if s.value.Kind() < tree.Array {
+		return true
+	}
+	for _, key := range n.keys {
+		if !w.step(n.literal[key], path, item, key, s) {
+			return false
+		}
+	}
+	switch {
+	case n.wildcard == nil:
+	case s.value.Kind() == tree.Object:
+		for key := range s.value.Members() {
+			if !w.step(n.wildcard, path, item, key, s) {
+				return false
+			}
+		}
+	default:
+		for key, child := range item.Children() {
+			if !w.pay(key) || !w.walk(n.wildcard, append(path, key), child, s) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// step continues the walk with the node n, which may be nil, at one child of parent.
+func (w *matchWalk) step(n *patternNode, path tree.Path, parent tree.Item, key string, s scope) bool {
+	if n == nil {
+		return true
+	}
+	child, exists := parent.Child(key)
+	within, included := s.child(key)
+	return w.pay(key) && (!exists || !included || w.walk(n, append(path, key), child, within))
+}
+
+func (w *matchWalk) pay(key string) bool { return w.cost.spend(pathCost(tree.Path{key})) == nil }
+
+// start walks the trie of patterns, which may be nil, from the root of a tree.
+func (w *matchWalk) start(patterns *patternNode, root tree.Item, s scope) bool {
+	return patterns == nil || w.walk(patterns, make(tree.Path, 0, 8), root, s)
+}
+
+// parsedRules returns the rules of s. It parses them only if no command has done so yet.
+func (s State) parsedRules() *rules {
+	s.rules.update(s.Settings)
+	return &s.rules
+}
+
+// QuotaAt returns the limits that apply to the item at path, which need not exist: those of its own quota,
+// or else those of the most specific pattern. They are zero if there is neither.
+func (s State) QuotaAt(path tree.Path) Quota {
+	quota, _ := s.parsedRules().governing(path, new(meter))
+	return quota.Quota
+}
+
+// QuotaMatches iterates over the existing items to which a pattern from [State.Quotas] applies, in path order.
+// It omits those at which another quota overrides it. Each path is valid only until the next one.
+func (s State) QuotaMatches(pattern PathQuota) iter.Seq2[tree.Path, Usage] {
+	return func(yield func(tree.Path, Usage) bool) {
+		rules, free := s.parsedRules(), new(meter)
+		w := matchWalk{free, func(_ PathQuota, path tree.Path, item tree.Item) bool {
+			return !rules.governs(pattern, path, free) || yield(path, UsageOf(item))
+		}}
+		w.start((*patternNode)(nil).add(pattern, 0), s.Tree.Root(), subtreeScope(nil))
+	}
+}

@@ -1,0 +1,314 @@
+package fsm
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"example.com/gstate/internal/testkit/tier"
+	"example.com/gstate/tree"
+)
+
+// patternMachine is a machine with one session.
+type patternMachine struct {
+	*Machine
+	t                 *testing.T
+	session, sequence uint64
+}
+
+func newPatternMachine(t *testing.T, level Level) *patternMachine {
+	m := &patternMachine{Machine: New(nil), t: t}
+	applied(t, m.Machine, commandLog(1, EncodeRaise(level)))
+	m.session = opened(t, m.Machine, 2)
+	return m
+}
+
+func (m *patternMachine) write(operations ...Operation) error {
+	m.sequence++
+	command := applyCommand(Header{m.session, m.sequence, m.sequence}, nil, operations)
+	return applied(m.t, m.Machine, commandLog(m.State().Index+1, command))[0].Explain(Transaction{Operations: operations})
+}
+
+// expect checks that the quota of the path over rejects a write, or that the write succeeds if over is empty.
+func (m *patternMachine) expect(over string, operations ...Operation) {
+	m.t.Helper()
+	err := m.write(operations...)
+	rejected, ok := errors.AsType[*QuotaError](err)
+	if over == "" && err != nil || over != "" && (!ok || rejected.Path.String() != over) {
+		m.t.Fatalf("%v %v: got %v, want the quota of %q exceeded", operations[0].Kind, operations[0].Path, err, over)
+	}
+}
+
+func (m *patternMachine) matchBases() int {
+	bases, _ := m.State().Settings.Get(atMatchBases)
+	return bases.Len()
+}
+
+// quotaOn returns the operation that sets the quota of a path or pattern.
+func quotaOn(t *testing.T, text string, quota Quota) Operation {
+	group, err := tree.ParseGroup(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	path, wildcards := group.Keys()
+	return PathQuota{path, wildcards, quota}.Operation()
+}
+
+func TestMostSpecificQuotaApplies(t *testing.T) {
+	m := newPatternMachine(t, KnownLevel)
+	limits := map[string]uint64{"*.*": 1, "*.b": 2, "t.*": 3, "t.big": 4, `t."*"`: 5, `"*".*`: 6}
+	for text, limit := range limits {
+		m.expect("", quotaOn(t, text, Quota{Children: limit}))
+	}
+	for path, pattern := range map[string]string{
+		"x.y": "*.*", "x.b": "*.b", "t.b": "t.*", "t.big": "t.big", `t."*"`: `t."*"`, `"*".b`: `"*".*`, `x."*"`: "*.*",
+	} {
+		for range limits[pattern] {
+			m.expect("", Operation{Kind: OpCreate, Path: parsePath(t, path), Value: tree.IntValue(1)})
+		}
+		m.expect(path, set(t, path+".more", "1"))
+	}
+	for _, quota := range m.State().Quotas() {
+		if limits[quota.Pattern()] != quota.Children {
+			t.Errorf("%s is listed with %+v", quota.Pattern(), quota.Quota)
+		}
+	}
+	m.expect("", quotaOn(t, "t.*", Quota{}))
+	m.expect("t.c", set(t, "t.c", `{"a":1,"b":2}`))
+}
+
+// The oracle checks every item of the tree that the write would leave.
+func TestPatternsRejectExactlyTheWritesThatExceedThem(t *testing.T) {
+	keys := []string{"a", "b", "*", "0", "1"}
+	rejected := 0
+	for seed := range uint64(tier.Pick(30, 1000)) {
+		r, m := rand.New(rand.NewPCG(seed, 0)), newPatternMachine(t, KnownLevel)
+		path := func() (p tree.Path) {
+			for range 1 + r.IntN(3) {
+				p = append(p, keys[r.IntN(len(keys))])
+			}
+			return p
+		}
+		var value func(depth int) tree.Value
+		value = func(depth int) tree.Value {
+			switch r.IntN(1 + 2*min(depth, 1)) {
+			case 0:
+				return tree.StringValue(strings.Repeat("x", r.IntN(20)))
+			case 1:
+				return tree.ArrayValue(value(depth-1), value(depth-1))
+			}
+			return tree.ObjectValue(map[string]tree.Value{path()[0]: value(depth - 1), path()[0]: value(depth - 1)})
+		}
+		for range 1 + r.IntN(4) {
+			q := PathQuota{Path: path(), Quota: Quota{r.Uint64N(9), r.Uint64N(90), r.Uint64N(4)}}
+			q.Wildcards = 1 + r.Uint64N(1<<len(q.Path)-1)
+			for i := range q.Path {
+				if q.isWildcard(i) {
+					q.Path[i] = "*"
+				}
+			}
+			m.expect("", q.Operation())
+		}
+		m.expect("", PathQuota{Path: path(), Quota: Quota{Items: 1 << 30}}.Operation())
+		quotas := m.State().Quotas()
+		rank := func(q PathQuota) string { return string(reversed(fmt.Appendf(nil, "%03b", q.Wildcards))) }
+		slices.SortFunc(quotas, func(a, b PathQuota) int { return strings.Compare(rank(a), rank(b)) })
+		var exceeds func(before *tree.Tree, item tree.Item, at tree.Path) bool
+		exceeds = func(before *tree.Tree, item tree.Item, at tree.Path) bool {
+			i := slices.IndexFunc(quotas, func(q PathQuota) bool {
+				matches := len(q.Path) == len(at)
+				for i := 0; matches && i < len(at); i++ {
+					matches = q.isWildcard(i) || q.Path[i] == at[i]
+				}
+				return matches
+			})
+			previous, _ := before.Get(at)
+			over := i >= 0 && quotas[i].violated(UsageOf(item), UsageOf(previous)) != nil
+			for key, child := range item.Children() {
+				over = over || exceeds(before, child, at.Child(key))
+			}
+			return over
+		}
+		kinds := []OperationKind{OpSet, OpSet, OpPut, OpInsert, OpUpdate, OpReplace, OpCreate, OpAppend, OpAppend, OpUnion, OpRemoveAt, OpDelete}
+		for step := range 100 {
+			var operations []Operation
+			for range 1 + r.IntN(2) {
+				o := Operation{Kind: kinds[r.IntN(len(kinds))], Path: path(), Value: value(r.IntN(3))}
+				switch o.Kind {
+				case OpUnion:
+					o.Value = tree.ArrayValue(o.Value)
+				case OpRemoveAt:
+					o.Value = tree.IntValue(0)
+				}
+				operations = append(operations, o)
+			}
+			before := m.State()
+			unlimited := NewDraft(before.Tree)
+			if unlimited.Apply(Transaction{Operations: operations}).Code != CodeOK {
+				continue
+			}
+			want := exceeds(before.Tree, unlimited.Tree().Root(), nil)
+			err := m.write(operations...)
+			if errors.Is(err, ErrQuota) != want || errors.Is(before.CheckQuotas(unlimited.Tree(), nil), ErrQuota) != want {
+				t.Fatalf("seed %d, step %d: %+v under %+v: got %v, want a rejection: %t", seed, step, operations, quotas, err, want)
+			}
+			if want {
+				rejected++
+			}
+		}
+	}
+	if rejected < 50 {
+		t.Errorf("only %d writes are rejected", rejected)
+	}
+}
+
+func reversed(text []byte) []byte {
+	slices.Reverse(text)
+	return text
+}
+
+func TestPatternChecksTheElementThatARemovalMoves(t *testing.T) {
+	m := newPatternMachine(t, KnownLevel)
+	m.expect("", set(t, "list", "[[],[1,2,3],[]]"))
+	m.expect("", quotaOn(t, "list.*", Quota{Children: 2}))
+	shift := Operation{Kind: OpRemoveAt, Path: tree.Path{"list"}, Value: tree.IntValue(0)}
+	m.expect("", shift)
+	m.expect("list.0", set(t, "list.1", "[1,2,3,4]"), shift)
+}
+
+func TestPatternCostDoesNotDependOnOtherMatches(t *testing.T) {
+	costs := func(tenants int) (costs []int64) {
+		d := NewDraft(tree.New())
+		for i := range tenants {
+			d.Apply(Transaction{Operations: []Operation{set(t, fmt.Sprintf("tenants.t%d.a", i), "1")}})
+		}
+		d.Apply(Transaction{Operations: []Operation{quotaOn(t, "tenants.*", Quota{Items: 1})}})
+		d.size = 100
+		for _, o := range []Operation{set(t, "tenants.t0.a", "2"), set(t, "", `{"tenants":{"t0":{"b":1}}}`), {Kind: OpCreate, Path: tree.Path{"tenants"}}} {
+			d.Apply(Transaction{Operations: []Operation{o}})
+			costs = append(costs, d.cost.spent)
+		}
+		return costs
+	}
+	few, many := costs(1), costs(5000)
+	if !slices.Equal(few, many) || few[1] == 0 {
+		t.Errorf("the writes cost %v beside one tenant, and %v beside 5,000", few, many)
+	}
+}
+
+func TestSearchForMatchesStopsAtMaxCost(t *testing.T) {
+	m := newPatternMachine(t, KnownLevel)
+	long := tree.Path{"list", strings.Repeat("k", 1000)}
+	m.expect("", PathQuota{tree.Path{"list", "*", long[1]}, 2, Quota{Items: 1}}.Operation())
+	m.expect("", set(t, "list", "["+strings.Repeat("[],", 999)+"[]]"))
+	var operations []Operation
+	for range 100 {
+		operations = append(operations, Operation{Kind: OpUnion, Path: long[:1], Value: tree.ArrayValue()}, set(t, "other", "1"))
+	}
+	before := m.State().Tree
+	err := m.write(operations...)
+	if !errors.Is(err, tree.ErrTooLarge) || m.State().Tree.Revision() != before.Revision() {
+		t.Errorf("got %v at revision %d", err, m.State().Tree.Revision())
+	}
+	m.expect("", operations[:2]...)
+}
+
+func TestPatternBoundsOnLeaveOperations(t *testing.T) {
+	m := newPatternMachine(t, KnownLevel)
+	m.expect("", quotaOn(t, "t.*", Quota{Items: 1}))
+	for elements, stored := range map[int]bool{10: true, 1100: false} {
+		target := tree.Path{"t", fmt.Sprint(elements)}
+		leave := Operation{Kind: OpSet, Path: target, Value: tree.ArrayValue(make([]tree.Value, elements)...)}
+		m.expect("", set(t, "x", "1"), Operation{Kind: OpOnLeave, Path: tree.Path{"x"}, Leave: []Operation{leave}})
+		m.expect("", Operation{Kind: OpRemove, Path: tree.Path{"x"}})
+		_, exists := m.State().Tree.Get(target)
+		if exists != stored {
+			t.Errorf("%d elements are stored: %t", elements, exists)
+		}
+	}
+}
+
+func TestEachMatchHasItsOwnRoomUntilItIsRemoved(t *testing.T) {
+	m := newPatternMachine(t, KnownLevel)
+	consume := func(tenant string, key, elements int) []Operation {
+		queue := tree.Path{"t", tenant, "q"}
+		return []Operation{
+			{Kind: OpSet, Path: queue.Child(fmt.Sprint("k", key)), Value: tree.ArrayValue(make([]tree.Value, elements)...)},
+			Declare{Declaration: Declaration{Path: queue, Kind: "test", Class: ClassData}, Need: NeedRoom}.Operation(),
+		}
+	}
+	m.expect("", quotaOn(t, "t.*", Quota{Items: 1}))
+	for _, tenant := range []string{"a", "b"} {
+		m.expect("", consume(tenant, 0, 700)...)
+		m.expect("", consume(tenant, 1, 700)...)
+		m.expect("t."+tenant, consume(tenant, 2, 700)...)
+	}
+	// The room starts again at the usage that an override has allowed.
+	m.expect("", quotaOn(t, "t.a", Quota{Items: 9000}))
+	m.expect("", consume("a", 2, 5000)...)
+	m.expect("", quotaOn(t, "t.a", Quota{}))
+	m.expect("", consume("a", 3, 700)...)
+	m.expect("t.b", consume("b", 2, 700)...)
+
+	for i := range 50 {
+		m.expect("", consume(fmt.Sprint(i), 0, 1)...)
+	}
+	if m.matchBases() != 52 {
+		t.Fatalf("%d bases", m.matchBases())
+	}
+	m.expect("", Operation{Kind: OpRemove, Path: tree.Path{"t"}})
+	for i := range 52 {
+		m.expect("", set(t, "other", fmt.Sprint(i)))
+	}
+	if m.matchBases() != 0 {
+		t.Errorf("%d bases outlast their items", m.matchBases())
+	}
+}
+
+func TestPatternNeedsLevel10AndBackupVersion3(t *testing.T) {
+	pattern := quotaOn(t, "t.*", Quota{Items: 1})
+	old := newPatternMachine(t, QuotaPatternLevel-1)
+	response := old.Apply(commandLog(3, applyCommand(Header{old.session, 1, 1}, nil, []Operation{pattern}))).(Applied)
+	if len(old.State().Quotas()) > 0 {
+		t.Errorf("level 9 has applied a pattern: %+v", response)
+	}
+
+	m := newPatternMachine(t, QuotaPatternLevel)
+	m.expect("", pattern, quotaOn(t, `t."*"`, Quota{Items: 2}))
+	var file bytes.Buffer
+	err := Backup{Tree: m.State().Tree, Lives: m.State().Lasting()}.Encode(&file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	backup, err := DecodeBackup(&file)
+	if err != nil || backup.version() != 3 || backup.Level() != QuotaPatternLevel || len(backup.Lives) != 2 {
+		t.Errorf("%+v, %v", backup, err)
+	}
+	loaded := New(nil)
+	err = loaded.Restore(nopCloser(persist(t, m.Machine)))
+	if err != nil || loaded.State().QuotaAt(tree.Path{"t", "x"}).Items != 1 || loaded.State().Memory() != m.State().Memory() {
+		t.Errorf("the snapshot has %+v, %v", loaded.State().Quotas(), err)
+	}
+}
+
+func TestMalformedWildcardsAreInvalid(t *testing.T) {
+	for _, field := range []string{"0", "-1", "1", "3", "4", `"2"`, "2.5"} {
+		o := Operation{Kind: OpQuota, Path: tree.Path{"t", "*"}, Value: parseValue(t, `{"items":1,"wildcards":`+field+"}")}
+		if !errors.Is(o.Validate(), tree.ErrInvalid) {
+			t.Errorf("wildcards %s: %v", field, o.Validate())
+		}
+	}
+}
+
+func TestAuditTellsAPatternFromALiteralKey(t *testing.T) {
+	for text, quota := range map[string]Quota{"t.*": {}, `t."*"`: {Items: 1}, `"é".*`: {Items: 1}} {
+		action := quotaOn(t, text, quota).impliedAction()
+		if action.Arguments["path"] != text || (action.Name == ActionQuotaRemove) != (quota == Quota{}) || len(action.Arguments) != 1+int(quota.Items) {
+			t.Errorf("%s: %+v", text, action)
+		}
+	}
+}
