@@ -33,6 +33,8 @@ type Clause struct {
 	Keeper   Path          `json:"keeper,omitempty"`
 	Leave    []Clause      `json:"leave,omitempty"`
 	Quota    Usage         `json:"quota,omitzero"`
+	// Pattern says that the last key of a quota's path matches any key.
+	Pattern bool `json:"pattern,omitempty"`
 }
 
 // Transaction is a conditional write.
@@ -125,7 +127,7 @@ func (s State) Apply(t Transaction, revision uint64) Outcome {
 		}
 		outcome.Results = append(outcome.Results, result)
 	}
-	if d.overQuota(s) {
+	if d.overQuota(s, operations) {
 		return Outcome{State: s, Code: OverQuota}
 	}
 	outcome.Reasons = []string{"write"}
@@ -162,10 +164,41 @@ func (s State) decide(c Clause, revision uint64) string {
 	return ""
 }
 
-// overQuota reports whether a usage has grown and is above its limit.
-func (d *draft) overQuota(before State) bool {
-	over := func(now, was, limit int) bool { return limit > 0 && now > limit && now > was }
+// concreteQuotas returns the quotas of paths, and one for each other match of a pattern. Patterns
+// do not reject a write that only removes, although it may move a large element of an array.
+func (d *draft) concreteQuotas(operations []Clause) (quotas []Clause) {
+	adds := slices.ContainsFunc(operations, func(o Clause) bool {
+		return slices.Contains([]string{"set", "insert", "update", "replace", "put", "create", "add", "min", "max", "append", "union"}, o.Kind)
+	})
 	for _, q := range d.quotas {
+		if !q.Pattern {
+			quotas = append(quotas, q)
+			continue
+		}
+		parent := q.Path[:len(q.Path)-1]
+		for _, key := range d.root.Get(parent).Keys() {
+			path := parent.Child(key)
+			own := d.quotas[path.String()]
+			if adds && own.Quota == (Usage{}) {
+				quotas = append(quotas, Clause{Path: path, Quota: q.Quota})
+			}
+		}
+	}
+	return quotas
+}
+
+// QuotaTarget returns the path or the pattern of a quota as text.
+func (c Clause) QuotaTarget() string {
+	if c.Pattern {
+		return c.Path[:len(c.Path)-1].String() + ".*"
+	}
+	return c.Path.String()
+}
+
+// overQuota reports whether a usage has grown and is above its limit.
+func (d *draft) overQuota(before State, operations []Clause) bool {
+	over := func(now, was, limit int) bool { return limit > 0 && now > limit && now > was }
+	for _, q := range d.concreteQuotas(operations) {
 		key := q.Path[len(q.Path)-1]
 		now, was := d.root.Get(q.Path).Usage(key), before.Get(q.Path).Usage(key)
 		if over(now.Items, was.Items, q.Quota.Items) || over(now.Bytes, was.Bytes, q.Quota.Bytes) || over(now.Children, was.Children, q.Quota.Children) {
@@ -218,7 +251,7 @@ func (d *draft) operate(o Clause) (result any, code string) {
 		d.set(d.written, o.Value.V, false)
 		return key, ""
 	case "quota":
-		d.quotas[o.Path.String()] = o
+		d.quotas[o.QuotaTarget()] = o
 	default:
 		return nil, d.setLifetime(o, item)
 	}

@@ -230,18 +230,32 @@ func (g *generator) bulk(s oracle.State) Write {
 	return unconditional(mapped(keys, func(key string) oracle.Clause { return clause("remove", g.data().Child(key), nil) })...)
 }
 
-// quota draws a quota near the present usage, at one of two paths.
+// quota draws a quota near the present usage, at one of two paths or for a pattern that matches the second.
 func (g *generator) quota(s oracle.State) Write {
-	path := pick(g, g.quotaPaths()...)
+	target := pick(g, g.quotaTargets()...)
+	path := target.Path
+	if target.Pattern {
+		path = g.data().Child("b")
+	}
 	usage := s.Get(path).Usage(path[len(path)-1])
 	near := func(now, spread int) int { return g.IntN(2) * max(1, now-1+g.IntN(spread)) }
-	return quotaWrite(path, oracle.Usage{Items: near(usage.Items, 5), Bytes: near(usage.Bytes, 30), Children: near(usage.Children, 3)})
+	return quotaWrite(target, oracle.Usage{Items: near(usage.Items, 5), Bytes: near(usage.Bytes, 30), Children: near(usage.Children, 3)})
 }
 
-func (g *generator) quotaPaths() []oracle.Path { return []oracle.Path{g.data(), g.data().Child("a")} }
+// patternsFrom is the feature level that quota patterns need.
+const patternsFrom = 10
 
-func quotaWrite(path oracle.Path, quota oracle.Usage) Write {
-	w := unconditional(oracle.Clause{Kind: "quota", Path: path, Quota: quota})
+func (g *generator) quotaTargets() []oracle.Clause {
+	targets := []oracle.Clause{{Path: g.data()}, {Path: g.data().Child("a")}}
+	if g.level >= patternsFrom {
+		targets = append(targets, oracle.Clause{Path: g.data().Child("*"), Pattern: true})
+	}
+	return targets
+}
+
+func quotaWrite(target oracle.Clause, quota oracle.Usage) Write {
+	target.Kind, target.Quota = "quota", quota
+	w := unconditional(target)
 	w.Route = ViaQuota
 	return w
 }

@@ -208,8 +208,8 @@ func (e *episode) finish(ctx context.Context) {
 		}
 	}
 	if e.draw.quotas {
-		for _, path := range e.draw.quotaPaths() {
-			e.cleanUp(ctx, quotaWrite(path, oracle.Usage{}))
+		for _, target := range e.draw.quotaTargets() {
+			e.cleanUp(ctx, quotaWrite(target, oracle.Usage{}))
 		}
 	}
 }

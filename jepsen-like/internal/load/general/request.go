@@ -42,6 +42,9 @@ func (g *generator) writeRequest(w Write) client.Message {
 	case ViaQuota:
 		quota := w.Then[0]
 		body := map[string]any{"path": g.pathForm(quota.Path)}
+		if quota.Pattern {
+			body = map[string]any{"pattern": quota.QuotaTarget()}
+		}
 		for name, limit := range map[string]int{"items": quota.Quota.Items, "bytes": quota.Quota.Bytes, "children": quota.Quota.Children} {
 			if limit > 0 {
 				body[name] = limit
