@@ -43,7 +43,8 @@ type QuotaUse struct {
 func (q QuotaUse) Share() float64 { return q.Quota.Share(q.Usage) }
 
 // SetQuota returns an operation that sets the quota for path, which need not exist.
-// The zero [Quota] removes the quota. A cluster can have 1,024 quotas.
+// The zero [Quota] removes the quota. A cluster can have 1,024 quotas; to limit
+// each of many tenants, use [SetQuotaPattern]. In path, "*" is an ordinary key.
 //
 // A write that would exceed a quota fails with [ErrQuota]. Only the final state of
 // a transaction counts. A write that does not increase usage, such as a deletion or
@@ -62,12 +63,15 @@ func (n *Node) SetQuota(ctx context.Context, path tree.Path, quota Quota) error 
 	return err
 }
 
-// Quotas returns all quotas in path order, with their usage in this node's local
-// state. It does not block.
+// Quotas returns the quotas from [SetQuota] in path order, with their usage in this node's local
+// state. [Node.QuotaPatterns] returns the others. It does not block.
 func (n *Node) Quotas() []QuotaUse {
 	state := n.applied.State()
 	var all []QuotaUse
 	for _, quota := range state.Quotas() {
+		if quota.Wildcards != 0 {
+			continue
+		}
 		item, _ := state.Tree.Get(quota.Path)
 		all = append(all, QuotaUse{Path: quota.Path, Quota: quota.Quota, Usage: fsm.UsageOf(item)})
 	}
@@ -90,12 +94,13 @@ func (n *Node) watchQuotas(ctx context.Context) {
 	n.leaders.Every(ctx, quotaCheckInterval, func(context.Context) {
 		near := map[string]bool{}
 		var unreported []QuotaUse
-		for _, quota := range n.Quotas() {
+		for quota := range n.quotaUses {
 			if quota.Share() < quotaWarning {
 				continue
 			}
 			path := quota.Path.String()
 			if near[path] = true; !warned[path] {
+				quota.Path = slices.Clone(quota.Path)
 				unreported = append(unreported, quota)
 			}
 		}

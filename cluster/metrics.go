@@ -134,7 +134,7 @@ func (n *Node) stateMetrics(part partStats) []Metric {
 	state := n.applied.State()
 	watches, queries := n.watches.Counts()
 	taken := 0.0
-	for _, quota := range n.Quotas() {
+	for quota := range n.quotaUses {
 		taken = max(taken, quota.Share())
 	}
 	return []Metric{

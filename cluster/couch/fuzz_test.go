@@ -76,7 +76,7 @@ func (fixture) Origin(context.Context, uint64) (time.Time, string, error) {
 }
 
 func (fixture) Status() cluster.Status                               { return cluster.Status{} }
-func (fixture) Quotas() []cluster.QuotaUse                           { return nil }
+func (fixture) QuotaAt(tree.Path) cluster.QuotaUse                   { return cluster.QuotaUse{} }
 func (fixture) Memory() cluster.Memory                               { return cluster.Memory{Budget: 4 << 30} }
 func (fixture) RecordRead(context.Context, tree.Path)                {}
 func (fixture) RecordRefusal(context.Context, cluster.Refusal)       {}

@@ -43,8 +43,8 @@ type Backend interface {
 	Origin(ctx context.Context, revision uint64) (at time.Time, author string, err error)
 	// Status returns the local node's status without contacting other nodes.
 	Status() cluster.Status
-	// Quotas returns every quota with its current usage.
-	Quotas() []cluster.QuotaUse
+	// QuotaAt returns the quota that applies to path, with its current usage.
+	QuotaAt(path tree.Path) cluster.QuotaUse
 	// Memory returns the state's memory and its limit.
 	Memory() cluster.Memory
 	// BeginRequest returns a context that is charged to the node's memory account until end is called.

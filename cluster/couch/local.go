@@ -113,23 +113,22 @@ func (h *handler) changeLocal(c *call, status int, revision string, change func(
 // outside the database, grow beyond what the database's quota has left. If there is such a quota,
 // checkQuotaBeside also makes write conditional on that item.
 func (h *handler) checkQuotaBeside(t *tree.Tree, db database, path tree.Path, write *cluster.Transaction) error {
-	for _, use := range h.node.Quotas() {
-		if !use.Path.Equal(db.path) {
-			continue
-		}
-		next, _, err := write.Try(t)
-		if err != nil {
-			return err
-		}
-		write.If = append(write.If, unchanged(t, path))
-		before, _ := t.Get(path)
-		after, _ := next.Get(path)
-		switch items, size := use.Usage.Items+uint64(after.Count()), use.Usage.Bytes+uint64(after.Bytes()); {
-		case after.Count() > before.Count() && 0 < use.Quota.Items && use.Quota.Items < items:
-			return &cluster.QuotaError{Path: db.path, What: "items", Would: items, Limit: use.Quota.Items}
-		case after.Bytes() > before.Bytes() && 0 < use.Quota.Bytes && use.Quota.Bytes < size:
-			return &cluster.QuotaError{Path: db.path, What: "bytes", Would: size, Limit: use.Quota.Bytes}
-		}
+	use := h.node.QuotaAt(db.path)
+	if use.Quota == (cluster.Quota{}) {
+		return nil
+	}
+	next, _, err := write.Try(t)
+	if err != nil {
+		return err
+	}
+	write.If = append(write.If, unchanged(t, path))
+	before, _ := t.Get(path)
+	after, _ := next.Get(path)
+	switch items, size := use.Usage.Items+uint64(after.Count()), use.Usage.Bytes+uint64(after.Bytes()); {
+	case after.Count() > before.Count() && 0 < use.Quota.Items && use.Quota.Items < items:
+		return &cluster.QuotaError{Path: db.path, What: "items", Would: items, Limit: use.Quota.Items}
+	case after.Bytes() > before.Bytes() && 0 < use.Quota.Bytes && use.Quota.Bytes < size:
+		return &cluster.QuotaError{Path: db.path, What: "bytes", Would: size, Limit: use.Quota.Bytes}
 	}
 	return nil
 }

@@ -150,3 +150,16 @@ func TestClosedBranchesCountTowardTheQuotaOfTheirDatabase(t *testing.T) {
 		client.t.Error("no branch was refused")
 	})
 }
+
+func TestLocalDocumentsCountTowardAPatternThatMatchesTheirDatabase(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		err := c.Node("a").SetQuotaPattern(t.Context(), "*", cluster.Quota{Bytes: 1000})
+		if err != nil {
+			t.Fatal(err)
+		}
+		serve(t, c, couch.Config{Authorize: policy.Everyone}).play(fmt.Sprintf(`PUT a/mine/doc {"v":%[1]q}
+			201 ...
+			PUT a/mine/_local/x {"v":%[1]q}
+			507 {"error":"insufficient_storage","reason":"over quota: mine would have...`, strings.Repeat("x", 600)))
+	})
+}

@@ -62,6 +62,8 @@ type Backend interface {
 	Metrics() []cluster.Metric
 	Load(ctx context.Context) (cluster.Load, error)
 	Quotas() []cluster.QuotaUse
+	QuotaPatterns() []cluster.QuotaPattern
+	QuotaAt(path tree.Path) cluster.QuotaUse
 	Settings() cluster.Settings
 	Memory() cluster.Memory
 	WorkMemory() cluster.WorkMemory

@@ -178,6 +178,10 @@ func (n *fakeNode) editMember(id string, edit func(*cluster.Member)) error {
 	return &cluster.Error{Operation: "change member", Err: cluster.ErrNotFound}
 }
 
+func (n *fakeNode) QuotaPatterns() []cluster.QuotaPattern { return nil }
+
+func (n *fakeNode) QuotaAt(tree.Path) cluster.QuotaUse { return cluster.QuotaUse{} }
+
 func (n *fakeNode) Quotas() []cluster.QuotaUse { return nil }
 
 func (n *fakeNode) Settings() cluster.Settings { return n.settings }

@@ -19,6 +19,18 @@ func TestQuotas(t *testing.T) {
 			{name: "no limit", request: `PUT /v1/quotas {"path":"a","items":0}`, status: 400, code: "invalid", says: "a positive integer"},
 			{name: "an unknown limit", request: `PUT /v1/quotas {"path":"a","size":1}`, status: 400, code: "invalid", says: "size"},
 			{name: "exceeded", request: `PUT /v1/state/new {"a":1,"b":2,"c":3}`, status: 507, code: "quota", path: "new", says: "new would have 3 items, but its quota allows 2"},
+			{name: "a pattern", request: `PUT /v1/quotas {"pattern":"new.*","bytes":18}`, status: 200, want: `{"revision":4}`},
+			{name: "the path's quota removed", request: `PUT /v1/quotas {"path":"new"}`, status: 200, want: `{"revision":4}`},
+			{name: "matches listed", request: "GET /v1/quotas", status: 200, want: `{"quotas":[],"patterns":[{"pattern":"new.*","quota":{"items":0,"bytes":18,"children":0},"matches":1,` +
+				`"fullest":[{"path":"new.a","quota":{"items":0,"bytes":18,"children":0},"usage":{"items":0,"bytes":9,"children":0},"share":0.5}]}]}`},
+			{name: "a match exceeded", request: `PUT /v1/state/new/b [1,2,3]`, status: 507, code: "quota", path: "new.b", says: "new.b would have"},
+			{name: "a move from the pattern", request: `POST /v1/move {"from":"new","to":"old"}`, status: 409, code: "wrong_kind", says: "new.* has a quota"},
+			{name: "both", request: `PUT /v1/quotas {"path":"a","pattern":"a.*"}`, status: 400, code: "invalid", says: "not both"},
+			{name: "no string", request: `PUT /v1/quotas {"pattern":["a","*"]}`, status: 400, code: "invalid", says: "must be a string"},
+			{name: "no wildcard", request: `PUT /v1/quotas {"pattern":"a"}`, status: 400, code: "invalid", path: "a", says: "no unquoted *"},
+			{name: "any depth", request: `PUT /v1/quotas {"pattern":"a.**"}`, status: 400, code: "invalid", says: "** is not allowed"},
+			{name: "the pattern removed", request: `PUT /v1/quotas {"pattern":"new.*"}`, status: 200, want: `{"revision":4}`},
+			{name: "none again", request: "GET /v1/quotas", status: 200, want: `{"quotas":[]}`},
 		} {
 			e.check(t, handler)
 		}

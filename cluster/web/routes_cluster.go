@@ -93,8 +93,9 @@ var clusterRoutes = map[string]resource{
 		http.MethodPut: {
 			serve: (*handler).setQuota, who: administrators,
 			doc: operationDoc{
-				id: "setQuota", summary: "Set the quota of a path", note: "An omitted limit is unlimited, and a path alone deletes the quota.",
-				request:  jsonOf(requestObject(schemas{"path": ref("Path"), "items": integerSchema, "bytes": integerSchema, "children": integerSchema}, "path")),
+				id: "setQuota", summary: "Set the quota of a path or pattern",
+				note:     "The body has either path or pattern. A pattern, such as tenants.*, limits each match separately. An omitted limit is unlimited, and a body without limits deletes the quota.",
+				request:  jsonOf(requestObject(schemas{"path": ref("Path"), "pattern": stringSchema, "items": integerSchema, "bytes": integerSchema, "children": integerSchema})),
 				response: jsonNamed("WriteResult"),
 			},
 		},

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"math"
 	"net/http"
@@ -58,19 +59,26 @@ func (h *handler) quotas(ctx context.Context, c *call) error {
 	if _, err := h.node.ReadAt(ctx, 0); err != nil { // waits for a node that has just started
 		return err
 	}
-	body := api.Quotas{Quotas: []api.Quota{}}
-	for _, q := range h.node.Quotas() {
-		body.Quotas = append(body.Quotas, api.Quota{Path: q.Path.String(), Quota: api.Usage(q.Quota), Usage: api.Usage(q.Usage), Share: q.Share()})
+	body := api.Quotas{Quotas: quotaBodies(h.node.Quotas())}
+	for _, p := range h.node.QuotaPatterns() {
+		body.Patterns = append(body.Patterns, api.QuotaPattern{Pattern: p.Pattern, Quota: api.Usage(p.Quota), Matches: p.Matches, Fullest: quotaBodies(p.Fullest)})
 	}
 	return respond(c.w, http.StatusOK, body)
 }
 
+func quotaBodies(uses []cluster.QuotaUse) []api.Quota {
+	bodies := make([]api.Quota, len(uses))
+	for i, q := range uses {
+		bodies[i] = api.Quota{Path: q.Path.String(), Quota: api.Usage(q.Quota), Usage: api.Usage(q.Usage), Share: q.Share()}
+	}
+	return bodies
+}
+
 func (h *handler) setQuota(ctx context.Context, c *call) error {
-	body, err := c.readUnconditional(ctx, []string{"path"}, "items", "bytes", "children")
+	body, err := c.readUnconditional(ctx, nil, "path", "pattern", "items", "bytes", "children")
 	if err != nil {
 		return err
 	}
-	path, err := body.path("path")
 	var limits cluster.Quota
 	for name, limit := range map[string]*uint64{"items": &limits.Items, "bytes": &limits.Bytes, "children": &limits.Children} {
 		if err == nil && body.has(name) {
@@ -80,7 +88,29 @@ func (h *handler) setQuota(ctx context.Context, c *call) error {
 	if err != nil {
 		return inField("body", err)
 	}
-	return h.commitSetting(ctx, c, cluster.SetQuota(path, limits))
+	op, err := quotaOp(body, limits)
+	if err != nil {
+		return inField("body", err)
+	}
+	return h.commitSetting(ctx, c, op)
+}
+
+// quotaOp returns the operation that sets limits for the path or the pattern in body.
+func quotaOp(body fields, limits cluster.Quota) (cluster.Op, error) {
+	switch {
+	case body.has("path") && body.has("pattern"):
+		return cluster.Op{}, fmt.Errorf(`%w: give "path" or "pattern", not both`, cluster.ErrInvalid)
+	case body.has("path"):
+		path, err := body.path("path")
+		return cluster.SetQuota(path, limits), err
+	case !body.has("pattern"):
+		return cluster.Op{}, fmt.Errorf(`%w: "path" is missing; give it or "pattern"`, cluster.ErrInvalid)
+	}
+	pattern, err := body.value("pattern")
+	if err == nil && pattern.Kind() != tree.String {
+		err = fmt.Errorf(`%w: "pattern" must be a string such as "tenants.*"`, cluster.ErrInvalid)
+	}
+	return cluster.SetQuotaPattern(pattern.Str(), limits), err
 }
 
 // commitSetting commits an operation that changes cluster-wide configuration and no item.

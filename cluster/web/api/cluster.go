@@ -170,6 +170,19 @@ type MemberReport struct {
 // Quotas is the response to GET /v1/quotas.
 type Quotas struct {
 	Quotas []Quota `json:"quotas"`
+	// Patterns has the quotas that apply to each match of a pattern.
+	Patterns []QuotaPattern `json:"patterns,omitempty"`
+}
+
+// QuotaPattern is a quota on each item that matches a pattern, with its fullest matches.
+type QuotaPattern struct {
+	// Pattern is a path in which each unquoted * matches one key. Quota has the limits of each match.
+	Pattern string `json:"pattern"`
+	Quota   Usage  `json:"quota"`
+	// Matches is the number of existing items to which the pattern applies. It omits those where another quota replaces it.
+	Matches int `json:"matches"`
+	// Fullest has up to 10 of those items, the fullest first.
+	Fullest []Quota `json:"fullest"`
 }
 
 // Quota is the quota on one subtree, with its usage.

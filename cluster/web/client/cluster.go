@@ -42,10 +42,16 @@ func (c *Client) Mirrors(ctx context.Context, options ...Option) ([]api.Mirror, 
 	return response.Mirrors, err
 }
 
-// Quotas returns all quotas with their usage.
+// Quotas returns the quotas of paths with their usage. [Client.QuotaPatterns] returns the others.
 func (c *Client) Quotas(ctx context.Context, options ...Option) ([]api.Quota, error) {
 	response, err := decode[api.Quotas](ctx, c, get("/v1/quotas", options), nil)
 	return response.Quotas, err
+}
+
+// QuotaPatterns returns the quota patterns with their fullest matches.
+func (c *Client) QuotaPatterns(ctx context.Context, options ...Option) ([]api.QuotaPattern, error) {
+	response, err := decode[api.Quotas](ctx, c, get("/v1/quotas", options), nil)
+	return response.Patterns, err
 }
 
 // Settings returns the cluster-wide settings.
@@ -88,8 +94,18 @@ func (c *Client) members(ctx context.Context, r request, body any) ([]api.Member
 // SetQuota replaces the quota at path, or removes it if limits is zero, and returns the
 // revision. It is idempotent and needs admin permission.
 func (c *Client) SetQuota(ctx context.Context, path tree.Path, limits api.Usage, options ...Option) (revision uint64, err error) {
+	return c.setQuota(ctx, "path", path.String(), limits, options)
+}
+
+// SetQuotaPattern is like [Client.SetQuota], but limits each item that matches pattern separately. The pattern is a
+// path in which each unquoted * matches one key, as in "tenants.*". It needs feature level 10.
+func (c *Client) SetQuotaPattern(ctx context.Context, pattern string, limits api.Usage, options ...Option) (revision uint64, err error) {
+	return c.setQuota(ctx, "pattern", pattern, limits, options)
+}
+
+func (c *Client) setQuota(ctx context.Context, field, target string, limits api.Usage, options []Option) (revision uint64, err error) {
 	body := nonZero(limits)
-	body["path"] = path.String()
+	body[field] = target
 	result, err := decode[api.WriteResult](ctx, c, request{method: http.MethodPut, path: "/v1/quotas"}.with(options), body)
 	return result.Revision, err
 }

@@ -13,6 +13,7 @@ import { inURL, pathInURL, pushPath, pushURL } from './location.js';
 import { showMembers } from './members.js';
 import { showMirrors } from './mirrors.js';
 import { query } from './query.js';
+import { pollQuotas } from './quotas.js';
 import { Recipes } from './recipes.js';
 import { search } from './search.js';
 import { choices, markChoice } from './table.js';
@@ -172,6 +173,7 @@ followHealth(({ findings, status, members, mirrors, down }) => {
   if (!status) return;
   showMembers(members);
   showMirrors(mirrors);
+  if (!inRecipes()) pollQuotas();
   const role = status.role !== 'mirror' ? '' : status.upstream ? ` · mirror of ${visible(status.upstream)}` : ' · mirror';
   const zone = status.zone ? ` · zone ${visible(status.zone)}` : '';
   const backup = status.backup ? ` · ${backupAge(status.backup)}` : '';

@@ -1,6 +1,7 @@
 // The mirrors: a summary for each member, and the full list while the user has it open.
 import { get, onSignOut } from './api.js';
-import { count, format, h, set, write } from './dom.js';
+import { count, format, set, write } from './dom.js';
+import { fill } from './fill.js';
 import { versionOf } from './members.js';
 import { visible } from './text.js';
 
@@ -23,18 +24,4 @@ export function showMirrors({ members, mirrors = [] }) {
     visible(mirror.id), mirror.zone ?? '', visible(mirror.member), visible(mirror.address), versionOf(mirror),
     String(mirror.revision), format(mirror.behind), delay(mirror.delay),
   ]));
-}
-
-/** fill updates a table's cells in place, which keeps the user's selection. */
-function fill(id, rows) {
-  const { tHead, tBodies: [body] } = document.getElementById(id);
-  const newRow = () => h('tr', {}, ...[...tHead.rows[0].cells].map((heading, i) => (i ? h('td', { class: heading.className }) : h('th', { scope: 'row' }))));
-  while (body.rows.length > rows.length) body.deleteRow(-1);
-  rows.forEach((texts, i) => {
-    const row = body.rows[i] ?? body.appendChild(newRow());
-    texts.forEach((text, column) => {
-      write(row.cells[column], text);
-      set(row.cells[column], 'hidden', tHead.rows[0].cells[column].hidden);
-    });
-  });
 }

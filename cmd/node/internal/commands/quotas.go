@@ -18,6 +18,7 @@ func newQuotasCommand() *cobra.Command {
 	var flags cli.ClientFlags
 	var limits api.Usage
 	var none bool
+	var pattern string
 	cmd := &cobra.Command{
 		Use:   "quotas [PATH]",
 		Short: "Show quotas and their usage, or set a quota",
@@ -28,19 +29,30 @@ memory limit the whole state uses.
 With PATH, it replaces the quota at that path with the given limits; --none
 removes the quota. It fails if the quota has a limit that no flag names; 0
 removes a limit. A write that would exceed a quota is rejected. Removals, and
-writes that do not increase usage, are always allowed.`,
+writes that do not increase usage, are always allowed.
+
+An unquoted * in PATH matches any one key, and the quota limits each match
+separately. A quota on the path of a match replaces the pattern's. The list
+shows the 10 fullest matches of each pattern.`,
 		Example: `  node quotas
   node quotas users --items 100000 --bytes 67108864
+  node quotas 'tenants.*' --items 10000
   node quotas users --none`,
-		Args: flags.WithPath(func(cmd *cobra.Command, args []string) error {
+		Args: func(cmd *cobra.Command, args []string) (err error) {
 			if len(args) > 1 {
 				return cli.Usagef(cmd, "quotas takes only PATH: unexpected argument %q", args[1])
 			}
 			if set := limits != (api.Usage{}); len(args) == 1 && set == none || len(args) == 0 && (set || none) {
 				return cli.Usagef(cmd, "setting a quota needs PATH and either limits or --none")
 			}
+			if len(args) > 0 {
+				flags.Path, pattern, err = parseQuotaTarget(args[0])
+			}
+			if err != nil {
+				return cli.Usagef(cmd, "PATH: %w", err)
+			}
 			return nil
-		}),
+		},
 		ValidArgsFunction: flags.CompletePath,
 	}
 	cmd.Flags().Uint64Var(&limits.Items, "items", 0, "maximum `number` of items below PATH, at all levels")
@@ -50,10 +62,13 @@ writes that do not increase usage, are always allowed.`,
 	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
 		if len(args) > 0 {
 			if !none {
-				err := checkLimitsNamed(ctx, cmd, nodes, flags.Path)
+				err := checkLimitsNamed(ctx, cmd, nodes, flags.Path, pattern)
 				if err != nil {
 					return "", err
 				}
+			}
+			if pattern != "" {
+				return revisionText(nodes.SetQuotaPattern(ctx, pattern, limits, raw))
 			}
 			return revisionText(nodes.SetQuota(ctx, flags.Path, limits, raw))
 		}
@@ -61,23 +76,57 @@ writes that do not increase usage, are always allowed.`,
 		if err != nil || flags.JSON {
 			return "", err
 		}
+		patterns, err := nodes.QuotaPatterns(ctx)
+		if err != nil {
+			return "", err
+		}
 		status, err := nodes.Status(ctx)
 		memory := memoryText(status.Memory)
 		if isSmallMirror(status) {
 			memory = smallMirrorText(status)
 		}
-		return strings.TrimSuffix(quotaTable(quotas)+"\n"+memory, "\n"), err
+		return strings.TrimSuffix(quotaTable(quotas, patterns)+"\n"+memory, "\n"), err
 	})
 }
 
-// checkLimitsNamed returns an error if the quota at path has a limit that the command's flags do not name,
+// parseQuotaTarget returns the path in text, or its canonical pattern if it has an unquoted *.
+func parseQuotaTarget(text string) (path tree.Path, pattern string, err error) {
+	path, err = cli.ParsePath(text)
+	if err == nil || !strings.Contains(text, "*") {
+		return path, "", err
+	}
+	group, err := tree.ParseGroup(term.QuoteEscapedKeys(text))
+	return nil, group.String(), err
+}
+
+// currentLimits returns the limits of pattern, or of path if pattern is empty.
+func currentLimits(ctx context.Context, nodes *client.Client, path tree.Path, pattern string) (api.Usage, error) {
+	if pattern != "" {
+		patterns, err := nodes.QuotaPatterns(ctx)
+		for _, p := range patterns {
+			if p.Pattern == pattern {
+				return p.Quota, nil
+			}
+		}
+		return api.Usage{}, err
+	}
+	quotas, err := nodes.Quotas(ctx)
+	for _, q := range quotas {
+		if q.Path == path.String() {
+			return q.Quota, nil
+		}
+	}
+	return api.Usage{}, err
+}
+
+// checkLimitsNamed returns an error if the quota of the path or pattern has a limit that the command's flags do not name,
 // which the write would remove. Copying that limit into the write could bring back a stale one.
-func checkLimitsNamed(ctx context.Context, cmd *cobra.Command, nodes *client.Client, path tree.Path) error {
+func checkLimitsNamed(ctx context.Context, cmd *cobra.Command, nodes *client.Client, path tree.Path, pattern string) error {
 	named := cmd.Flags().Changed
 	if named("items") && named("bytes") && named("children") {
 		return nil
 	}
-	quotas, err := nodes.Quotas(ctx)
+	current, err := currentLimits(ctx, nodes, path, pattern)
 	if err != nil {
 		return fmt.Errorf("reading the current quota, because --items, --bytes or --children is not set: %w", err)
 	}
@@ -87,29 +136,44 @@ func checkLimitsNamed(ctx context.Context, cmd *cobra.Command, nodes *client.Cli
 			omitted = append(omitted, fmt.Sprintf("--%s %d", flag, limit))
 		}
 	}
-	for _, q := range quotas {
-		if q.Path == path.String() {
-			check("items", q.Quota.Items)
-			check("bytes", q.Quota.Bytes)
-			check("children", q.Quota.Children)
-		}
-	}
+	check("items", current.Items)
+	check("bytes", current.Bytes)
+	check("children", current.Children)
 	if len(omitted) > 0 {
 		return cli.Usagef(cmd, "the quota has other limits: add %s to keep them, or set a limit to 0 to remove it", strings.Join(omitted, " "))
 	}
 	return nil
 }
 
-func quotaTable(quotas []api.Quota) string {
-	if len(quotas) == 0 {
+func quotaTable(quotas []api.Quota, patterns []api.QuotaPattern) string {
+	if len(quotas)+len(patterns) == 0 {
 		return "no quotas are set"
 	}
 	var rows []string
 	for _, q := range quotas {
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%.0f%%", term.Path(q.Path),
-			usageText(q.Usage.Items, q.Quota.Items), usageText(q.Usage.Bytes, q.Quota.Bytes), usageText(q.Usage.Children, q.Quota.Children), 100*q.Share))
+		rows = append(rows, quotaRow(q))
+	}
+	for _, p := range patterns {
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\tmatches: %d", term.EscapeUnprintable(p.Pattern),
+			limitText(p.Quota.Items), limitText(p.Quota.Bytes), limitText(p.Quota.Children), p.Matches))
+		for _, q := range p.Fullest {
+			rows = append(rows, "  "+quotaRow(q))
+		}
 	}
 	return term.Table("PATH\tITEMS\tBYTES\tCHILDREN\tUSED", rows)
+}
+
+func quotaRow(q api.Quota) string {
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%.0f%%", term.Path(q.Path),
+		usageText(q.Usage.Items, q.Quota.Items), usageText(q.Usage.Bytes, q.Quota.Bytes), usageText(q.Usage.Children, q.Quota.Children), 100*q.Share)
+}
+
+// limitText formats a limit of a pattern.
+func limitText(limit uint64) string {
+	if limit == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%d each", limit)
 }
 
 // usageText formats a usage with its limit, if there is one.
