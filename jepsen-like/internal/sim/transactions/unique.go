@@ -15,14 +15,14 @@ import (
 // There are more accounts than addresses, so that most writers compete.
 const uniqueAccounts, uniqueAddresses = 8, 4
 
-var accountsPath = tree.Path{"unique"}
+var uniquePath = tree.Path{"unique"}
 
 // Unique tests Map.Unique. Clients take, change and free a few addresses, and no state of any node may have an address twice.
 type Unique struct {
 	accepted, refused atomic.Int64
 }
 
-type account struct {
+type uniqueAccount struct {
 	Email  string `json:"email"`
 	Visits int    `json:"visits"`
 }
@@ -44,10 +44,10 @@ func (u *Unique) Step(c *world.Client, n world.Node) {
 }
 
 func writeAccount(ctx context.Context, c *world.Client, node *cluster.Node) (err error) {
-	accounts := cluster.NewMap[account](node, accountsPath).Unique("email")
+	accounts := cluster.NewMap[uniqueAccount](node, uniquePath).Unique("email")
 	ref := accounts.Ref(fmt.Sprint("a", c.Pick("account", uniqueAccounts)))
 	other := accounts.Ref(fmt.Sprint("a", c.Random.IntN(uniqueAccounts)))
-	wanted := account{Email: fmt.Sprint("e", c.Pick("address", uniqueAddresses))}
+	wanted := uniqueAccount{Email: fmt.Sprint("e", c.Pick("address", uniqueAddresses))}
 	switch c.Choose("call", 3, 1, 1, 2, 1, 2, 3) {
 	case 0:
 		_, err = ref.Put(ctx, wanted)
@@ -56,16 +56,18 @@ func writeAccount(ctx context.Context, c *world.Client, node *cluster.Node) (err
 	case 2:
 		_, err = ref.WithTTL(100*time.Millisecond).Put(ctx, wanted)
 	case 3:
-		_, err = ref.Upsert(ctx, func(a account, _ bool) (account, error) { return account{wanted.Email, a.Visits}, nil })
+		_, err = ref.Upsert(ctx, func(a uniqueAccount, _ bool) (uniqueAccount, error) {
+			return uniqueAccount{wanted.Email, a.Visits}, nil
+		})
 	case 4:
-		_, err = ref.Update(ctx, func(a account) (account, error) { return account{a.Email, a.Visits + 1}, nil })
+		_, err = ref.Update(ctx, func(a uniqueAccount) (uniqueAccount, error) { return uniqueAccount{a.Email, a.Visits + 1}, nil })
 	case 5: // hands an address over
 		_, err = node.Transact(ctx, func(tx *cluster.Tx) error {
 			old, _, err := ref.GetIn(tx)
 			if err != nil {
 				return err
 			}
-			return errors.Join(ref.PutIn(tx, account{}), other.PutIn(tx, old))
+			return errors.Join(ref.PutIn(tx, uniqueAccount{}), other.PutIn(tx, old))
 		})
 	default:
 		_, err = ref.Delete(ctx)
@@ -76,7 +78,7 @@ func writeAccount(ctx context.Context, c *world.Client, node *cluster.Node) (err
 // ReadBack implements world.Workload.
 func (u *Unique) ReadBack(c *world.Client, n world.Node) {
 	state := n.Tree()
-	accounts, _ := state.Get(accountsPath)
+	accounts, _ := state.Get(uniquePath)
 	holders := map[string]string{}
 	for key, record := range accounts.Children() {
 		field, _ := record.Child("email")
