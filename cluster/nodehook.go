@@ -39,6 +39,8 @@ type internalMethods interface {
 	RemovePlain(tree.Path) Op
 	// Imported returns op as a part of an import: a put or a replace deletes the queues and ID generators that it omits.
 	Imported(op Op) Op
+	// View returns the tree as a transaction sees it, and adds nothing to its read set.
+	View(*Tx) *tree.Tree
 	// WatchAll watches several queries at one revision, until yield returns false or the watch fails. head has
 	// no result. Unless it is a progress event, events has one for each query, in which Progress marks an unchanged
 	// result. That slice is valid only during the call. values reports which queries need Event.Value.
@@ -82,6 +84,8 @@ func (internals) Imported(op Op) Op {
 	}
 	return op
 }
+
+func (internals) View(tx *Tx) *tree.Tree { return tx.draft.Tree() }
 
 func (m internals) WatchAll(ctx context.Context, queries []tree.Query, values []bool, yield func(Event, []Event) bool, options ...WatchOption) error {
 	return m.node.watchAll(ctx, queries, values, yield, options)

@@ -50,8 +50,8 @@ type reconcileCall struct {
 
 	// updates serializes the calls of Update and Transact, and guards the next three fields.
 	updates sync.Mutex
-	// known is the entry's value if only this call has written it. It is set once hasUpdated is.
-	known      tree.Value
+	// known is the entry if only this call has written it. It is set once hasUpdated is.
+	known      tree.Item
 	hasUpdated bool
 	// writes has the revisions of the call's updates.
 	writes []uint64
@@ -93,8 +93,8 @@ func (r *Reconciliation[T]) Path() tree.Path {
 func (s entrySet) Diff(old, now tree.Item) iter.Seq[tree.ChildChange] { return s.DiffItems(old, now) }
 
 // compareWithKnown notes a change by another writer. The caller holds updates.
-func (c *reconcileCall) compareWithKnown(stored tree.Value, exists bool) {
-	if exists != c.item.Exists() || !stored.Equal(c.known) {
+func (c *reconcileCall) compareWithKnown(stored tree.Item) {
+	if stored.Exists() != c.item.Exists() || differ(c.known, stored) {
 		c.changed.Store(true)
 	}
 }

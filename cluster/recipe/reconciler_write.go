@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/cluster/internal/writes/preserve"
+	"example.com/gstate/cluster/internal/writes/record"
 	"example.com/gstate/tree"
 )
 
@@ -39,21 +40,17 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 	// Transact would confirm the lack of a write with a quorum. That is needless here, because a write that this node
 	// has not applied yet causes another call. ErrUnchanged skips the confirmation.
 	var unchangedAt uint64
-	result, err := r.call.transact(ctx, r.node, func(tx *cluster.Tx) error {
+	result, err := r.call.transact(ctx, r.node, false, func(tx *cluster.Tx) error {
 		// A resync updates every entry, and guard would add a fifth to its allocations. UpdateIn checks the ownership itself.
 		if !r.call.hasSameEntry(tx, r.node.Tree()) {
 			if err := r.call.guard(tx, "update"); err != nil {
 				return err
 			}
 		}
-		stored, _ := tx.Get(r.call.path)
-		if err := r.ref.UpdateIn(tx, change, append(slices.Clip(conditions), r.Condition())...); err != nil {
+		stored := r.call.entryIn(tx, r.node)
+		err := r.ref.UpdateIn(tx, change, append(slices.Clip(conditions), r.Condition())...)
+		if err != nil || recordsDiffer(codec.TypeFor[T](), stored, r.call.entryIn(tx, r.node)) {
 			return err
-		}
-		written, _ := tx.Get(r.call.path)
-		// The encoding of an unchanged value can differ, as when MarshalJSON lists a Go map.
-		if !written.Equal(stored) && !preserve.NewReader(codec.TypeFor[T](), written, tree.ValueOf).Shuffled(stored, written) {
-			return nil
 		}
 		unchangedAt = tx.Revision()
 		return nodehook.ErrUnchanged
@@ -64,6 +61,16 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 	return result.Revision, err
 }
 
+// recordsDiffer reports whether two versions of an entry differ in more than their encoding. That of an unchanged value
+// can vary, as when MarshalJSON lists a Go map.
+func recordsDiffer(typ codec.Type, stored, written tree.Item) bool {
+	if !differ(stored, written) {
+		return false
+	}
+	before, after := record.Of(stored, typ.Reflect()).Value, record.Of(written, typ.Reflect()).Value
+	return !preserve.NewReader(typ, after, tree.ValueOf).Shuffled(before, after)
+}
+
 // Transact runs a transaction as [cluster.Node.Transact] does, and blocks and fails likewise. Use it to write other items
 // together with the entry's status. run must be safe to repeat, and must not call Update or Transact.
 //
@@ -72,7 +79,8 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 // works until the key has a new entry, and then fails with ErrNotFound too. A cleanup therefore cannot harm the new entry.
 //
 // Its change of the entry causes no further call, and does not end the back-off. Deleting or creating the entry does cause
-// a call, and so can a change of a dependency. Unlike Update, Transact needs a quorum even if it changes nothing.
+// a call, and so can a change of a dependency. Unlike Update, Transact needs a quorum even if it changes nothing, and
+// reads the whole entry, so that it runs again after a write to a collection below the entry.
 //
 // What run reads or writes does not become a dependency. To repair an item when somebody changes or deletes it,
 // pass its path to [Reconciliation.DependOn].
@@ -83,7 +91,7 @@ func (r *Reconciliation[T]) Transact(ctx context.Context, run func(tx *cluster.T
 	case run == nil:
 		return cluster.Result{}, wrap("transaction", r.Path(), fmt.Errorf("%w: the function is nil", cluster.ErrInvalid))
 	}
-	return r.call.transact(ctx, r.node, func(tx *cluster.Tx) error {
+	return r.call.transact(ctx, r.node, true, func(tx *cluster.Tx) error {
 		if err := r.call.guard(tx, "transaction"); err != nil {
 			return err
 		}
@@ -91,35 +99,47 @@ func (r *Reconciliation[T]) Transact(ctx context.Context, run func(tx *cluster.T
 	})
 }
 
-// transact runs a transaction with the entry in its read set, and records its change of the entry as the call's own.
-func (c *reconcileCall) transact(ctx context.Context, node Node, run func(*cluster.Tx) error) (cluster.Result, error) {
+// transact runs a transaction, and records its change of the entry as the call's own. If whole is set, the entry is in
+// the read set with all that lies below it.
+func (c *reconcileCall) transact(ctx context.Context, node Node, whole bool, run func(*cluster.Tx) error) (cluster.Result, error) {
 	c.updates.Lock()
 	defer c.updates.Unlock()
 	if !c.hasUpdated {
-		c.known, c.hasUpdated = c.item.Value(), true
+		c.known, c.hasUpdated = c.item, true
 	}
 	c.updating.Store(true)
 	defer c.updating.Store(false)
 
-	var stored, written tree.Value
+	var stored, written tree.Item
 	result, err := node.Transact(ctx, func(tx *cluster.Tx) error {
-		var exists bool
-		stored, exists = tx.Get(c.path)
-		c.compareWithKnown(stored, exists)
+		if whole {
+			tx.Get(c.path)
+		}
+		stored = c.entryIn(tx, node)
+		c.compareWithKnown(stored)
 		err := run(tx)
-		written, _ = tx.Get(c.path)
+		written = c.entryIn(tx, node)
 		return err
 	})
 	// The revision of a transaction that has changed nothing belongs to another writer.
-	if err != nil || written.Equal(stored) {
+	if err != nil || !differ(stored, written) {
 		return result, err
 	}
-	if item, exists := node.Tree().Get(c.path); exists && item.Newest() == result.Revision {
-		written = item.Value() // the transaction's view has only provisional keys for cluster.Create
+	// The view has only provisional keys for cluster.Create. The committed entry can replace it only if the
+	// transaction has read all of it, because it may otherwise include another writer's change.
+	item, exists := node.Tree().Get(c.path)
+	if whole && exists && item.Newest() == result.Revision {
+		written = item
 	}
 	c.known, c.writes = written, append(c.writes, result.Revision)
 	c.lastWrite.Store(result.Revision)
 	return result, nil
+}
+
+// entryIn returns the entry as tx sees it, without copying it or adding it to the read set.
+func (c *reconcileCall) entryIn(tx *cluster.Tx, node Node) tree.Item {
+	item, _ := nodehook.Open(node.Internals()).View(tx).Get(c.path)
+	return item
 }
 
 // hasSameEntry reports whether tx runs on t, and t still has the call's entry. A later deletion conflicts with

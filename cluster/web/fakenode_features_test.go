@@ -63,6 +63,7 @@ func (fakeInternals) Queued(logger *slog.Logger) *slog.Logger             { retu
 func (fakeInternals) Indexes(tree.Query) []tree.Index                     { return nil }
 func (fakeInternals) CheckNoLifetimes(tree.Path) error                    { return nil }
 func (fakeInternals) Imported(op cluster.Op) cluster.Op                   { return op }
+func (fakeInternals) View(*cluster.Tx) *tree.Tree                         { panic("package web has no use for a view") }
 func (fakeInternals) RemovePlain(path tree.Path) cluster.Op               { return cluster.Remove(path) }
 func (fakeInternals) ProgressAt(*nodehook.Milestones) cluster.WatchOption { return nil }
 func (fakeInternals) Leaderless() (elapsed, limit time.Duration)          { return 0, math.MaxInt64 }

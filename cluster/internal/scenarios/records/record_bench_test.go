@@ -9,6 +9,14 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 )
 
+// toggle changes the name without making it longer each time.
+func toggle(o org) (org, error) {
+	if o.Name == "" {
+		return org{Name: "Acme"}, nil
+	}
+	return org{}, nil
+}
+
 // BenchmarkBesideOrders times each typed call on a tenant with orders. With busy=true, another order is written
 // between the call's read and its write, and the time includes that write.
 func BenchmarkBesideOrders(b *testing.B) {
@@ -16,7 +24,7 @@ func BenchmarkBesideOrders(b *testing.B) {
 		a := tenantOn(b, scenarios.OpenReal(b, 1, nil)[0])
 		a.addOrders(orders)
 		for _, busy := range []bool{false, true} {
-			calls := typedCalls(a, func() {
+			calls := typedCalls(a, toggle, func() {
 				if busy {
 					a.addOrder()
 				}

@@ -175,18 +175,16 @@ func TestOverwriteDeletesCollectionsAndSetsTheTTL(t *testing.T) {
 }
 
 // typedCalls returns the calls that must cost what they read and change. Each runs meanwhile between its read and its write.
-func typedCalls(a tenant, meanwhile func()) map[string]func() {
+func typedCalls(a tenant, edit func(org) (org, error), meanwhile func()) map[string]func() {
 	change := func(o org) (org, error) {
 		meanwhile()
-		return rename(o)
+		return edit(o)
 	}
 	setting := cluster.NewSetting(a.node, acmePath, org{})
 	return map[string]func(){
-		"Update": func() { scenarios.Must(a.Update(a.ctx, change)) },
-		"Upsert": func() { scenarios.Must(a.Upsert(a.ctx, func(o org, _ bool) (org, error) { return change(o) })) },
-		"Migrate": func() {
-			scenarios.Must(a.orgs.Migrate(a.ctx, change))
-		},
+		"Update":  func() { scenarios.Must(a.Update(a.ctx, change)) },
+		"Upsert":  func() { scenarios.Must(a.Upsert(a.ctx, func(o org, _ bool) (org, error) { return change(o) })) },
+		"Migrate": func() { scenarios.Must(a.orgs.Migrate(a.ctx, change)) },
 		"Setting": func() {
 			scenarios.Must(setting.Update(a.ctx, change))
 			scenarios.Must(setting.Get())
@@ -214,7 +212,7 @@ func TestTypedCallsNeitherCopyOrdersNorConflictWithThem(t *testing.T) {
 		a.addOrders(orders)
 		scenarios.AwaitIdle() // the members' checkpoints allocate too
 		runs := 0
-		calls := typedCalls(a, func() {
+		calls := typedCalls(a, rename, func() {
 			runs++
 			if runs == 1 {
 				a.addOrder()
