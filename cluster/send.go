@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math/rand/v2"
+	"time"
 
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/internal/writes/prepare"
-	"example.com/gstate/cluster/internal/writes/turns"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/ctxutil"
 )
@@ -21,6 +22,9 @@ const (
 	maxDeclareAttempts = 16
 	// maxOnceAttempts bounds how often a write is sent while other writes keep changing its markers.
 	maxOnceAttempts = 64
+	// maxOutdatedDoublings bounds the back-off of an outdated write at about 1 s. Such writes take no turns, so with a
+	// short back-off the work would grow with the square of the number of callers.
+	maxOutdatedDoublings = 10
 )
 
 // send prepares a write, submits it, and returns the response as if its command had been applied unchanged.
@@ -55,7 +59,7 @@ func (n *Node) prepareAndSend(ctx context.Context, w *prepare.Write) (fsm.Answer
 		answer = prepared.Original(answer)
 		switch full := answer.Code == fsm.CodeQuota && repeatable; {
 		case outdated: // the caller has set no such condition, so only ctx ends the attempts
-			ctxutil.Sleep(ctx, turns.Backoff(conflicts))
+			ctxutil.Sleep(ctx, rand.N(time.Millisecond<<min(conflicts, maxOutdatedDoublings)))
 			if ctx.Err() != nil {
 				return fsm.Answer{}, context.Cause(ctx)
 			}

@@ -54,7 +54,7 @@ func (l *lowering) branch(b branch) (sent branch) {
 			record, _ := view.Tree().Get(o.Path)
 			steps = l.put(o, record, l.unguarded)
 			if !l.unguarded {
-				l.guardPut(o, steps)
+				l.guardPut(o, record, steps)
 			}
 		}
 		for _, step := range steps {
@@ -139,10 +139,10 @@ func mayBecomeCollection(o fsm.Operation, record tree.Item, key string) bool {
 	return exists && !written && child.Len() == 0 && (child.Kind() == tree.Object || child.Kind() == tree.Null) && !fsm.IsField(o.Omitted, key)
 }
 
-// guardPut adds the conditions under which steps have the effect of o.
-func (l *lowering) guardPut(o fsm.Operation, steps []fsm.Operation) {
+// guardPut adds the conditions under which steps have the effect of o. record is the item after the command's
+// earlier operations, which can have emptied a collection.
+func (l *lowering) guardPut(o fsm.Operation, record tree.Item, steps []fsm.Operation) {
 	l.guard(o.Path)
-	record, _ := l.state.Tree.Get(o.Path)
 	for key := range record.Children() {
 		if mayBecomeCollection(o, record, key) {
 			l.guard(o.Path.Child(key))
