@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/cluster/internal/writes/preserve"
+	"example.com/gstate/cluster/internal/writes/record"
 	"example.com/gstate/tree"
 )
 
@@ -60,7 +61,11 @@ func (s *Setting[T]) Update(ctx context.Context, change func(T) (T, error), cond
 		if err != nil {
 			return s.ref.failed("update", tx.committed, err)
 		}
-		return tx.Do(putRecord(s.ref.path, stored, written).If(conditions...))
+		put := putRecord(s.ref.path, stored, written)
+		if bad != nil && !stored.Partial { // below fsm.KeepLevel, stored has the collections and written does not
+			record.KeepCollections(&put.operation, reflect.TypeFor[T]())
+		}
+		return tx.Do(put.If(conditions...))
 	})
 	return result.Revision, err
 }
