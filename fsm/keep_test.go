@@ -138,7 +138,8 @@ func TestMemoryDeltaDoesNotCreditKeptItems(t *testing.T) {
 		before := d.State()
 		d.must(put)
 		predicted, grown := before.MemoryDelta(Transaction{Operations: []Operation{put}}).Alone, d.State().Memory()-before.Memory()
-		if grown <= 0 || predicted < min(grown, 2000) {
+		const rounding = 1 // tree.EstimateMemory rounds bytes/8 down, for the new item in the estimate and for the whole tree in Memory
+		if grown <= 0 || predicted+rounding < grown {
 			t.Errorf("%s: the state has grown by %d bytes, and the estimate is %d", name, grown, predicted)
 		}
 		// A full cluster must still accept a record that shrinks.
