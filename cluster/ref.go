@@ -221,7 +221,8 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 // Concurrent calls of Update and [Ref.Upsert] for one item share a commit: change may get the result of
 // such a call on this node before it is committed. The attempt then counts only if that value does get
 // committed. If change depends on anything but its argument, use [Node.Transact] and [Ref.UpdateIn].
-// Each call keeps its own revision, author, error and watch event. Calls take turns as those of Transact do.
+// Each call keeps its own revision, author, error and watch event. Calls take turns as those of Transact do,
+// and each needs its own commit if the item has thousands of descendants, counting those in its collections.
 //
 // Update blocks and fails as [Node.Transact] does.
 func (r Ref[T]) Update(ctx context.Context, change func(T) (T, error), conditions ...Condition) (uint64, error) {
