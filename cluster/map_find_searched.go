@@ -63,6 +63,16 @@ func (tx *Tx) readSearched(path tree.Path, searched tree.Searched) bool {
 	return true
 }
 
+// readSpelling adds to the read set that no entry comes to store a field of query's filter under a key in another case,
+// which the members would read as missing when they repeat query. It reports false if the read set has no room for that.
+func (tx *Tx) readSpelling(query tree.Query) bool {
+	if !tx.checksChanges(query.Path()) {
+		return true
+	}
+	fields, err := tree.SearchedFields(query)
+	return err == nil && tx.rememberSearched(query.Path(), &fields)
+}
+
 // rememberSearched adds the condition for searched to the read set, and reports false if it has no room there.
 func (tx *Tx) rememberSearched(path tree.Path, searched *tree.Searched) bool {
 	keys := slices.Clip(searched.Found)

@@ -49,8 +49,8 @@ func commitsOn(t *testing.T, tx *Tx, later *tree.Tree) bool {
 	return fsm.NewView(later).Hold(command.Conditions)
 }
 
-func hasSearched(tx *Tx) bool {
-	return slices.ContainsFunc(tx.conditions(), func(c fsm.Condition) bool { return c.Kind == fsm.CondSearched })
+func hasCondition(tx *Tx, kind fsm.ConditionKind) bool {
+	return slices.ContainsFunc(tx.conditions(), func(c fsm.Condition) bool { return c.Kind == kind })
 }
 
 func randomCardWrites(r *rand.Rand, count int) (ops []Op) {
@@ -139,11 +139,28 @@ func TestSearchIsRepeatedWhereChangesCannotValidateIt(t *testing.T) {
 		tx := txAt(base, test.level)
 		_ = tx.Do(test.own...)
 		_, err := searchedCards.FindIn(tx, inColumn(1))
-		if err != nil || hasSearched(tx) != test.byChanges || !commitsOn(t, tx, base) {
-			t.Errorf("%s: the read set is %v (%v); want one that holds, and a searched condition: %t", name, tx.conditions(), err, test.byChanges)
+		if err != nil || hasCondition(tx, fsm.CondResult) == test.byChanges || !commitsOn(t, tx, base) {
+			t.Errorf("%s: the read set is %v (%v); want one that holds, and no scan: %t", name, tx.conditions(), err, test.byChanges)
 		}
 		if commitsOn(t, tx, treeAfter(base, Put(cardPath("z"), searchedCard{Column: 1}))) {
 			t.Errorf("%s: a new match does not conflict", name)
+		}
+		if test.level >= fsm.SearchLevel && commitsOn(t, tx, treeAfter(base, Put(cardPath("z", "Column"), 1))) {
+			t.Errorf("%s: a new match with a key in another case does not conflict", name)
+		}
+	}
+}
+
+func TestLinkBesideTheSearchedFieldsDoesNotConflict(t *testing.T) {
+	linked := func(key string) Op {
+		return Put(cardPath(key), map[string]any{"column": 2, "author": tree.Path{"users", "ann"}})
+	}
+	for name, stored := range map[string]Op{"first link": Put(cardPath("a"), searchedCard{}), "further link": linked("a")} {
+		base := treeAfter(tree.New(), stored)
+		tx := txAt(base, fsm.SearchLevel)
+		_, err := searchedCards.FindIn(tx, inColumn(1))
+		if err != nil || !commitsOn(t, tx, treeAfter(base, linked("b"))) {
+			t.Errorf("%s: an entry that does not match conflicts (%v)", name, err)
 		}
 	}
 }

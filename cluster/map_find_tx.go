@@ -16,7 +16,7 @@ import (
 //   - The transaction has written that entry before the search.
 //   - The entry fails only a comparison that needs the field's Go type, such as a duration or a type with a
 //     Compare method. The members check the commit without that comparison.
-//   - The entry has a link, or stores a field of the search under a key in another case; see [Map.Migrate].
+//   - The entry stores a field of the search as a link, or under a key in another case; see [Map.Migrate].
 //   - The number of changed entries, multiplied by the number of searches, is in the tens of thousands.
 //
 // With a Limit, a write to a match beyond the page can conflict too, because [Page.Next] depends on the next match.
@@ -24,9 +24,10 @@ import (
 // Every member repeats the filter on the whole map instead, without an index and while other writes wait, if the map
 // contains a link, if the keys that the transaction's searches find exceed 32 KiB, and until the last member has been
 // upgraded from v0.11.0. Any change to the map then conflicts if the searches together visit more than half of
-// [fsm.MaxQueryWork] items, follow a link, or meet a key in another case. If a concurrent write stores the first such key,
-// the commit reads that field as missing. Any change to the map also conflicts if the transaction has written more than
-// 1,024 of its entries before the search, or has more than [fsm.MaxOperations] reads.
+// [fsm.MaxQueryWork] items, follow a link, or meet a key in another case. Any change to the map also conflicts if the
+// transaction has written more than 1,024 of its entries before the search, or has more than [fsm.MaxOperations] reads.
+//
+// Until that upgrade is complete, the commit misses a concurrent write that stores the first key in another case.
 //
 // On a node that has just started, FindIn may wait for a leader, for up to [Config.LeaderWait].
 func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
@@ -51,8 +52,11 @@ func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
 
 // addReads adds the results of tree.FindReads for view to the transaction's read set.
 func (m mapHandle) addReads(tx *Tx, view *tree.Tree, query tree.Query, subtrees []tree.Path) {
-	if len(subtrees) == 0 && !tx.readSearch(query, view) {
-		subtrees = []tree.Path{m.path}
+	if len(subtrees) == 0 {
+		recorded := tx.readSearch(query, view) && tx.readSpelling(query)
+		if !recorded {
+			subtrees = []tree.Path{m.path}
+		}
 	}
 	for _, path := range readset.Fewest(subtrees) {
 		tx.readItem(path, fsm.CondUnmodified)

@@ -64,15 +64,32 @@ func searchedBy(typ reflect.Type, t *Tree, p Path, search Search, indexes []Inde
 	return searched, err == nil
 }
 
+// SearchedFields returns a Searched that tests the same fields as the filter of q, but that no entry satisfies. So
+// its check fails only for a changed entry that q may read differently than a Go type does.
+//
+// It is exported for gstate's own packages.
+func SearchedFields(q Query) (Searched, error) {
+	never := []Condition{Not(Condition{})} // a query has no empty "$or"
+	seen := map[string]bool{}
+	for _, o := range q.where().appendOperands(nil) {
+		name := o.String()
+		if !seen[name] {
+			seen[name], never = true, append(never, Field(name).In())
+		}
+	}
+	filter, err := Subtree(nil).Select(Count().Where(Or(never...)))
+	return Searched{Filter: filter}, err
+}
+
 // covers reports whether key is between the bounds of s.
 func (s *Searched) covers(key string) bool {
 	return (s.Low == nil || CompareKeys(key, *s.Low) > 0) && (s.High == nil || CompareKeys(key, *s.High) < 0)
 }
 
-// where returns the condition of the filter.
-func (s *Searched) where() condition {
-	if s.Filter.shape == nil || s.Filter.shape.selection == nil {
+// where returns the filter of q's outermost selection, or nil if it has none.
+func (q Query) where() condition {
+	if q.shape == nil || q.shape.selection == nil {
 		return nil
 	}
-	return s.Filter.shape.selection.where
+	return q.shape.selection.where
 }

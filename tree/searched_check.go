@@ -43,7 +43,7 @@ func (c *SearchCheck) Unchanged(draft *Edit, p Path, s *Searched, since uint64) 
 			return false
 		}
 	}
-	where := s.where()
+	where := s.Filter.where()
 	operands, e := where.appendOperands(nil), &evaluation{root: draft.root, meter: limit(c.Work)}
 	affected := slices.ContainsFunc(c.changedEntries(entries, since), func(entry *record) bool {
 		return !e.spend(1) || !e.step(keySteps(entry.key)) || s.covers(entry.key) && e.mayMatch(entry, where, operands)
@@ -86,29 +86,26 @@ func (i Item) walkNewer(since uint64, yield func(*record) bool) {
 
 // mayMatch reports whether a typed search with the untyped filter where, which has the given operands, can select entry.
 func (e *evaluation) mayMatch(entry *record, where condition, operands []operand) bool {
-	item := Item{rec: entry}
-	if item.HasLinks() { // the transaction may have written the target
-		return true
-	}
-	return slices.ContainsFunc(operands, func(o operand) bool { return e.hasOtherCase(item, o.path) }) || where.holds(e, entry)
+	return slices.ContainsFunc(operands, func(o operand) bool { return e.mayMisread(Item{rec: entry}, o) }) || where.holds(e, entry)
 }
 
-// hasOtherCase reports whether entry has a key of path in another case, which a Go type would read and a filter would
-// not. It also reports true if the work is exhausted.
-func (e *evaluation) hasOtherCase(entry Item, path Path) bool {
+// mayMisread reports whether the search could read another value for o than its untyped filter does. That is so if item
+// has a key of o in another case, which a Go type reads, or if o meets a link, whose target the transaction may have
+// written. It also reports true if the work is exhausted.
+func (e *evaluation) mayMisread(item Item, o operand) bool {
 	if !e.step(1) {
 		return true
 	}
-	for _, name := range path {
-		if !e.step((1 + entry.Len()) * keySteps(name)) {
+	for _, name := range o.path {
+		if item.Kind() == Link || !e.step((1+item.Len())*keySteps(name)) {
 			return true
 		}
-		for key := range entry.Children() {
+		for key := range item.Children() {
 			if key != name && strings.EqualFold(key, name) {
 				return true
 			}
 		}
-		entry, _ = entry.Child(name)
+		item, _ = item.Child(name)
 	}
-	return false
+	return !o.key && item.HasLinks()
 }

@@ -124,6 +124,8 @@ func TestSearchCheckRefusesWhatItCannotDecide(t *testing.T) {
 		"too little work":           {Path{"hooks", "y", "tenant"}, StringValue("c"), 0, 1, false},
 		"the filter's case":         {Path{"hooks", "z", "TENANT"}, StringValue("a"), 0, 10, false},
 		"a link":                    {Path{"hooks", "y", "tenant"}, LinkValue(Path{"name"}), 0, 10, false},
+		"a link as the entry":       {Path{"hooks", "y"}, LinkValue(Path{"name"}), 0, 10, false},
+		"a link in another field":   {Path{"hooks", "y", "size"}, LinkValue(Path{"name"}), 0, 10, true},
 		"a leaf instead of the map": {Path{"hooks"}, IntValue(1), 0, 10, false},
 		"a future revision":         {Path{"other"}, IntValue(1), 2, 10, false},
 	} {
