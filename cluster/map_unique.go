@@ -20,8 +20,9 @@ import (
 //	accounts := cluster.NewMap[Account](node, tree.Path{"accounts"}).Unique("email")
 //
 // Fields have their JSON names, as in [Search]. Several fields form one tuple, as in Unique("tenant", "name"). Call Unique
-// on the result to add another rule. A rule exempts an entry in which one of its fields is missing, null or empty. The number 0
-// is a value, so give an optional number the tag option omitzero. Values compare as in [Map.Find]: 1 equals 1.0, and case matters.
+// on the result to add another rule. A rule exempts an entry in which one of its fields is missing, null or empty. Any other
+// zero value counts, such as 0, false, or a zero time or UUID, so give such a field the tag option omitzero if it is optional.
+// Values compare as in [Map.Find]: 1 equals 1.0, and case matters.
 //
 // The rules apply to every write of the handle, of its [Map.Ref] and [Map.WithTTL], and of a reconciler's Update. Nothing else is
 // checked: not other handles, [Node.Apply], HTTP, CouchDB replication, imports or reverts. Only a value that a write changes is
@@ -29,11 +30,13 @@ import (
 // [Map.Migrate] stops at the first duplicate. A failed condition takes precedence over ErrDuplicate, and so does the [ErrExists] of an Insert.
 //
 // Each write runs as a transaction that searches with [Map.FindIn], so it blocks and fails as [Node.Transact] does.
+// A check takes longer with each entry that its transaction has written, so write at most a few hundred entries in one.
 // A write fails with [ErrInvalid] if T lacks a field, or if the value has a link there. So do the operations of [Ref.PutOps] and
 // [Ref.InsertOps], which could not be checked again after a conflict; use [Ref.PutIn].
 //
 // Unique reads no data and does not block. The first check in a map of 64 entries or more builds a local index, which
-// costs as one of [Map.AddIndex] does. Handles with the same path and fields share that index, also with AddIndex.
+// costs as one of [Map.AddIndex] does. The node's other checks in that map wait for it, even if their context is done.
+// Handles with the same path and fields share that index, also with AddIndex.
 func (m Map[T]) Unique(fields ...string) Map[T] {
 	m.entries.unique = m.entries.withUnique(reflect.TypeFor[T](), fields, keysIn[T])
 	return m
@@ -178,7 +181,7 @@ func (u *uniqueRules) check(tx *Tx, tuple tree.Tuple, write fsm.Operation) error
 		tx.needsCommitted = true
 		return nil
 	}
-	u.entries.node.uniqueIndexes.ensure(u.entries, tuple)
+	u.entries.indexUnique(tuple)
 	keys, taken, err := u.search(u.entries, tx, where)
 	if err != nil {
 		return cmp.Or(errors.Unwrap(err), err)

@@ -23,40 +23,52 @@ type uniqueIndexes struct {
 type uniqueIndexKey struct{ path, fields string }
 
 type uniqueIndex struct {
-	path   tree.Path
-	remove func()
+	path tree.Path
+	// build builds the index at its first call. The other calls wait for that.
+	build func() (remove func())
 }
 
-// ensure indexes the map by tuple, unless it is small or has that index.
-func (x *uniqueIndexes) ensure(m mapHandle, tuple tree.Tuple) {
-	now := m.node.Tree()
-	if !worthIndexing(now, m.path) {
+// indexUnique indexes the map by tuple, unless it is small or has that index.
+func (m mapHandle) indexUnique(tuple tree.Tuple) {
+	m.node.uniqueIndexes.ensure(m.node.Tree(), m.path, tuple.Names(), func() (remove func()) {
+		query, err := tuple.IndexQuery(m.path)
+		if err != nil {
+			return func() {} // the search needs no index
+		}
+		return m.node.addIndex(query)
+	})
+}
+
+// ensure calls build, unless the map at path is small in now or has an index of these fields. It waits for that index, but
+// not for those of other maps, because a large one takes seconds to build.
+func (x *uniqueIndexes) ensure(now *tree.Tree, path tree.Path, fields []string, build func() (remove func())) {
+	if !worthIndexing(now, path) {
 		return
 	}
-	key := uniqueIndexKey{m.path.String(), strings.Join(tuple.Names(), "\x00")}
+	key := uniqueIndexKey{path.String(), strings.Join(fields, "\x00")}
 	x.mu.Lock()
-	defer x.mu.Unlock()
-	if _, known := x.all[key]; known {
-		return
+	index, known := x.all[key]
+	if !known {
+		if len(x.all) >= 2*x.kept {
+			x.sweep(now)
+		}
+		index = uniqueIndex{path, sync.OnceValue(build)}
+		x.all[key] = index
 	}
-	query, err := tuple.IndexQuery(m.path)
-	if err != nil {
-		return // the search needs no index
-	}
-	if len(x.all) >= 2*x.kept {
-		x.sweep(now)
-	}
-	x.all[key] = uniqueIndex{m.path, m.node.addIndex(query)}
+	x.mu.Unlock()
+	index.build()
 }
 
 // sweep removes the indexes of the maps that have shrunk or are gone, so that deleted tenants do not accumulate.
+// The caller holds mu.
 func (x *uniqueIndexes) sweep(now *tree.Tree) {
 	kept := make(map[uniqueIndexKey]uniqueIndex)
 	for key, index := range x.all {
 		if worthIndexing(now, index.path) {
 			kept[key] = index
 		} else {
-			index.remove()
+			remove := index.build()
+			remove()
 		}
 	}
 	x.all, x.kept = kept, len(kept)
