@@ -128,14 +128,17 @@ func TestEveryWriteChecksAUniqueField(t *testing.T) {
 			if !errors.Is(err, cluster.ErrDuplicate) || errors.Is(err, cluster.ErrExists) || errors.Is(err, cluster.ErrConflict) || node.Tree().Revision() != before {
 				t.Fatalf("%s of a taken value: %v", w.name, err)
 			}
-			if text := err.Error(); !strings.Contains(text, `"email"`) || strings.Contains(text, "holder") || strings.Contains(text, "taken") {
+			text := err.Error()
+			if !strings.Contains(text, `"email"`) || strings.Contains(text, "holder") || strings.Contains(text, "taken") {
 				t.Errorf("%s: the error must name only the field: %v", w.name, err)
 			}
 			err = w.run(w.name, "for "+w.name)
-			if holders := holdersOf(t.Context(), node, "for "+w.name); err != nil || holders != 1 {
+			holders := holdersOf(t.Context(), node, "for "+w.name)
+			if err != nil || holders != 1 {
 				t.Errorf("%s of a free value: %d holders, %v", w.name, holders, err)
 			}
-			if _, leased := node.Lease(loginsPath.Child(w.name)); leased != strings.HasSuffix(w.name, "WithTTL") {
+			_, leased := node.Lease(loginsPath.Child(w.name))
+			if leased != strings.HasSuffix(w.name, "WithTTL") {
 				t.Errorf("%s: leased is %t", w.name, leased)
 			}
 		}
@@ -159,7 +162,8 @@ func TestOneOfCompetingWritersGetsAUniqueValue(t *testing.T) {
 			}
 			writers.Wait()
 			errs = slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, cluster.ErrDuplicate) })
-			if holders := holdersOf(ctx, nodes[0], first.name); len(errs) != 1 || errs[0] != nil || holders != 1 {
+			holders := holdersOf(ctx, nodes[0], first.name)
+			if len(errs) != 1 || errs[0] != nil || holders != 1 {
 				t.Errorf("%s: %d holders; results other than ErrDuplicate: %v", first.name, holders, errs)
 			}
 			fillLogins(t, nodes[0], loginsPath, 70)
@@ -243,7 +247,8 @@ func TestUpdatesOfABusyEntryCheckAUniqueField(t *testing.T) {
 			})
 		}
 		callers.Wait()
-		if got := scenarios.Must(logins.Read(ctx, "k0")).Value; got.Visits != 30 {
+		got := scenarios.Must(logins.Read(ctx, "k0")).Value
+		if got.Visits != 30 {
 			t.Errorf("the entry is %+v", got)
 		}
 	})
@@ -366,7 +371,8 @@ func TestMigrateRefusesDuplicatesWithinABatch(t *testing.T) {
 		want(nil)(logins.Put(ctx, "k1a", login{Email: "Old1"}))
 		upper := func(l login) (login, error) { l.Email = strings.ToUpper(l.Email); return l, nil }
 		_, err := logins.Migrate(ctx, upper)
-		if failed, ok := errors.AsType[*cluster.Error](err); !ok || !errors.Is(err, cluster.ErrDuplicate) || failed.Path.String() != "logins.k1a" {
+		failed, ok := errors.AsType[*cluster.Error](err)
+		if !ok || !errors.Is(err, cluster.ErrDuplicate) || failed.Path.String() != "logins.k1a" {
 			t.Errorf("got %v", err)
 		}
 		want(nil)(logins.Delete(ctx, "k1a"))
@@ -419,7 +425,8 @@ func TestReconcilerChecksAUniqueField(t *testing.T) {
 				refused++
 			}
 		}
-		if holders := holdersOf(t.Context(), node, "wanted"); holders != 1 || refused != 2 {
+		holders := holdersOf(t.Context(), node, "wanted")
+		if holders != 1 || refused != 2 {
 			t.Errorf("%d holders, %d refusals", holders, refused)
 		}
 	})
@@ -440,7 +447,8 @@ func TestUniqueHandlesShareOneIndexUntilTheMapIsGone(t *testing.T) {
 		scenarios.Must(node.Delete(t.Context(), tree.Path{"gone"}))
 		signUp("later", 100)
 		for tenant, want := range map[string]int{"small": 0, "stays": 1, "gone": 0, "later": 1} {
-			if got := scenarios.Inside(node).IndexesAt(tree.Path{tenant}); got != want {
+			got := scenarios.Inside(node).IndexesAt(tree.Path{tenant})
+			if got != want {
 				t.Errorf("%s: %d indexes, want %d", tenant, got, want)
 			}
 		}
@@ -469,7 +477,8 @@ func TestUniqueFieldIgnoresTheCollectionsBelowAnEntry(t *testing.T) {
 		scenarios.Must(logins.Put(ctx, "k0", login{Email: "put"}))
 		scenarios.Must(logins.Update(ctx, "k0", setEmail("updated")))
 		scenarios.Must(logins.Migrate(ctx, func(l login) (login, error) { l.Email = strings.ToUpper(l.Email); return l, nil }))
-		if _, kept := node.Tree().Get(orders.Child("first")); !kept || holdersOf(ctx, node, "UPDATED") != 1 {
+		_, kept := node.Tree().Get(orders.Child("first"))
+		if !kept || holdersOf(ctx, node, "UPDATED") != 1 {
 			t.Errorf("the orders are kept: %t", kept)
 		}
 	})
