@@ -64,6 +64,9 @@ const (
 // ctx is done, and an entry that exceeds one write gives [ErrTooLarge]. Migrate leaves up to 1,000
 // contended or oversized entries until the end, so that they do not hold up the others.
 //
+// If a quota refuses an entry, Migrate leaves the remaining entries under that quota as they are. It finishes
+// the others, such as those of other tenants, and then fails with the first [ErrQuota].
+//
 // An entry that cannot be decoded as a T is skipped and reported in the result. Migrate
 // finishes the others, and then fails with [ErrWrongKind]. An error from change stops the
 // pass, and is returned in an [*Error] with the entry's path. Otherwise Migrate blocks and
@@ -94,6 +97,9 @@ type migration struct {
 	result  MigrateResult
 	// decodeErr is the error of the first unreadable entry.
 	decodeErr error
+	// quotaErr is the first refusal by a quota that covers only some entries, and full the path of the last such quota.
+	quotaErr error
+	full     tree.Path
 	// queued has the entries that the walk has found for the next batch.
 	queued []tree.Path
 	// postponed has the entries that were contended or too large in a batch of their own.
@@ -105,6 +111,7 @@ type migration struct {
 
 func (p *migration) run(ctx context.Context) (MigrateResult, error) {
 	err := p.makePass(ctx)
+	err = cmp.Or(err, p.quotaErr)
 	if err == nil && p.decodeErr != nil {
 		err = fmt.Errorf("could not decode %d of the entries, such as: %w", p.result.Unreadable, p.decodeErr)
 	}
@@ -185,7 +192,7 @@ func (p *migration) plan(ctx context.Context, paths []tree.Path) (batch migratio
 			return batch, nil, p.failed(path, context.Cause(ctx))
 		}
 		item, exists := state.Tree.Get(path)
-		if !exists {
+		if !exists || p.full != nil && path.HasPrefix(p.full) {
 			continue
 		}
 		stored := record.Writable(item, p.typ.Reflect(), state.Level)
@@ -277,7 +284,7 @@ func (p *migration) write(ctx context.Context, batch migrationBatch) error {
 	}
 	if len(batch.paths) == 1 {
 		if errors.Is(err, ErrQuota) || errors.Is(err, ErrBusy) {
-			return p.failed(batch.paths[0], err) // the next entries would meet the same limit
+			return p.meetLimit(batch.paths[0], err)
 		}
 		p.postponed = append(p.postponed, batch.paths[0])
 		if len(p.postponed) > maxPostponedKeys {
@@ -290,6 +297,21 @@ func (p *migration) write(ctx context.Context, batch migrationBatch) error {
 		return err
 	}
 	return p.migrate(ctx, batch.paths[half:])
+}
+
+// meetLimit handles an entry that a limit has refused. It returns an error if the next entries would all meet that limit.
+func (p *migration) meetLimit(path tree.Path, refusal error) error {
+	write, isWrite := errors.AsType[*Error](refusal)
+	if isWrite {
+		refusal = write.Err // the message would name the path and the revision twice
+	}
+	err := p.failed(path, refusal)
+	quota, isQuota := errors.AsType[*QuotaError](err)
+	if !isQuota || len(quota.Path) <= len(p.entries.path) {
+		return err
+	}
+	p.quotaErr, p.full = cmp.Or(p.quotaErr, err), quota.Path
+	return nil
 }
 
 func smallerBatchMayPass(err error) bool {
