@@ -126,8 +126,28 @@ func (s *shape) indexedWindow(r *record) (_ listWindow, ok bool) {
 	return newEntryList(entries[from:to]).all(), true
 }
 
+// staysDeferred reports whether the pages of the source s need no source for b, given that they needed none for a, which
+// may be nil. Looking up an index costs more than testing a change, so it does so only if a page may have to be read again.
+func (s *shape) staysDeferred(a, b *record) bool {
+	return a != nil && !b.hasLinks() && !s.selectsChange(a, b, nil) || s.inIndexOrder(b).items != nil
+}
+
+// selectsChange reports whether a child that differs between a and b passes the filter and the cursor of the map s in either
+// version, and does not sort after last, which may be nil.
+func (s *shape) selectsChange(a, b *record, last *listEntry) bool {
+	var probe listEntry
+	selects := func(path Path, child *record) bool {
+		one := s.probeFor(&probe, path, child)
+		return one != nil && (last == nil || s.selection.compareEntries(one, last) <= 0)
+	}
+	return !s.selection.pairs(a, b, func(path Path, x, y *record) bool { return !selects(path, x) && !selects(path, y) })
+}
+
 // reachedBy reports whether a difference between a and b is in or before the window of the page c.
 func (c *mapState) reachedBy(s *shape, a, b *record) bool {
+	if !s.selectsChange(a, b, nil) {
+		return false
+	}
 	which := s.selection
 	var last *listEntry
 	if n := c.list.length(); n > 0 && n == which.limit {
@@ -138,12 +158,7 @@ func (c *mapState) reachedBy(s *shape, a, b *record) bool {
 			return true
 		}
 	}
-	probe := new(listEntry)
-	reaches := func(path Path, child *record) bool {
-		one := s.probeFor(probe, path, child)
-		return one != nil && (last == nil || which.compareEntries(one, last) <= 0)
-	}
-	return !which.pairs(a, b, func(path Path, x, y *record) bool { return !reaches(path, x) && !reaches(path, y) })
+	return s.selectsChange(a, b, last)
 }
 
 // in returns the entry's child or match in another version of its map's item, or nil.

@@ -1,6 +1,8 @@
 package tree
 
 import (
+	"fmt"
+	"runtime/debug"
 	"testing"
 
 	"example.com/gstate/internal/testkit/tier"
@@ -110,6 +112,65 @@ func TestPageFromAnIndexHoldsOnlyItself(t *testing.T) {
 	held, bound := structure+w.orders[0].Memory(), w.result.query.ResultMemory(tr)
 	if held > bound || bound > 16<<10 {
 		t.Errorf("the page holds %d bytes, and its bound is %d", held, bound)
+	}
+}
+
+func TestWriteOutsideTheFilterLooksUpNoIndex(t *testing.T) {
+	big, edit := Path{"t", "big", "m"}, plannedRecords(t, 200)
+	now := edit.Tree()
+	indexes, lookUps := plannedIndexes(t, now, ChildrenOf(big)), 0
+	q := query(t, `{"_":"$key","where":{"n":{"<":50}},"order":{"desc":"n"},"limit":2}`).At(big)
+	w := newWatched(q, now, func(Query) []Index { lookUps++; return indexes })
+	write := func(n int64, want string) {
+		t.Helper()
+		old := now
+		must(t, edit.Set(big.Child("new").Child("n"), IntValue(n)))
+		now, lookUps = edit.Tree(), 0
+		w.advance(old, now)
+		got, _ := w.result.Value()
+		if got.String() != want {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	}
+	write(500, `["k49","k48"]`)
+	if lookUps > 0 || !w.orders[0].isDeferred() {
+		t.Errorf("%d lookups; deferred: %t", lookUps, w.orders[0].isDeferred())
+	}
+	indexes = nil
+	write(501, `["k49","k48"]`)
+	write(49, `["k49","new"]`)
+	if w.orders[0].isDeferred() {
+		t.Error("the order is still empty without its index")
+	}
+}
+
+// After a failover, all watches of one page resume from about the same revision.
+func TestPagesOfATreeFarFromTheIndexShareOneSort(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection ends the sharing
+	big, edit := Path{"t", "big", "m"}, plannedRecords(t, 1000)
+	past := edit.Tree()
+	must(t, edit.Set(big.Child("k0").Child("n"), IntValue(5000)))
+	trees := []*Tree{past, edit.Tree()}
+	for i := range 200 {
+		must(t, edit.Set(big.Child(fmt.Sprint("new", i)).Child("n"), IntValue(int64(2000+i))))
+	}
+	now := edit.Tree()
+	indexes := plannedIndexes(t, now, ChildrenOf(big))
+	q := newWatched(query(t, newestTwenty).At(big), now, func(Query) []Index { return indexes }).result.query
+	allocations := testing.AllocsPerRun(1, func() {
+		for _, tr := range trees {
+			q.Result(tr)
+		}
+	})
+	if allocations > 500 {
+		t.Errorf("%v allocations", allocations)
+	}
+	for _, tr := range trees {
+		got, _ := q.Result(tr).Value()
+		want := scanned(t, q, tr)
+		if !got.Equal(want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
 	}
 }
 

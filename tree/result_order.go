@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,8 @@ type Order struct {
 	short, deferred bool
 	// current is nil if the item has no children, or if the results are not incremental.
 	current atomic.Pointer[orderVersion]
+	// deferredAt is the item of the last update, while o is deferred.
+	deferredAt atomic.Pointer[record]
 
 	// mu guards derived, the last version made for another tree. Readers of the same past tree
 	// share that version until the garbage collector frees it.
@@ -79,7 +82,7 @@ func (s *shape) share(p Path, choose func(*Order) *Order) *shape {
 func (o *Order) Query() Query { return o.query }
 
 // Defer reports whether the page for which [Query.Share] has just made o can be read from an index in t; see [Query.WithIndexes].
-// If so, o stays empty until an [Order.Update] finds no such index. Call Defer before o is used.
+// If so, o stays empty until an [Order.Update] changes one of its children and finds no such index. Call Defer before o is used.
 func (o *Order) Defer(t *Tree) bool {
 	o.deferred = o.short && o.query.shape.inIndexOrder(t.root.descend(o.query.at)).items != nil
 	return o.deferred
@@ -91,14 +94,15 @@ func (o *Order) isDeferred() bool { return o != nil && o.deferred && o.current.L
 // Update makes o hold the children in t, in time proportional to the changes since the last update.
 func (o *Order) Update(t *Tree) {
 	r, s, was := t.root.descend(o.query.at), o.query.shape, o.current.Load()
-	var checked *record
+	checked := o.deferredAt.Swap(nil)
 	if was != nil {
 		checked = was.record
 	}
 	switch {
 	case r == nil || r.isLeaf() || s.tooWide(r) || s.changesLinked(checked, r):
 		o.current.Store(nil)
-	case o.isDeferred() && s.inIndexOrder(r).items != nil:
+	case o.isDeferred() && s.staysDeferred(checked, r):
+		o.deferredAt.Store(r)
 	case was == nil:
 		o.current.Store(&orderVersion{r, newMapState(s, r)})
 	case !sameRecord(was.record, r):
@@ -130,21 +134,26 @@ func (o *Order) version() *orderVersion {
 	return o.current.Load()
 }
 
-// sourceAt returns the content that o would have for r, or nil if o is nil or empty.
+// sourceAt returns the content that o would have for r, or nil if o is nil, or is empty and not deferred.
 func (o *Order) sourceAt(r *record) *mapState {
 	current := o.version()
 	switch {
-	case current == nil:
+	case current == nil && (o == nil || !o.deferred):
 		return nil
-	case sameRecord(current.record, r):
+	case current != nil && sameRecord(current.record, r):
 		return current.source
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	v := o.derived.Value()
-	if v == nil || !sameRecord(v.record, r) {
-		v = &orderVersion{r, current.source.next(o.query.shape, current.record, r)}
-		o.derived = weak.Make(v)
+	switch basis := cmp.Or(current, v); {
+	case v != nil && sameRecord(v.record, r):
+		return v.source
+	case basis == nil:
+		v = &orderVersion{r, newMapState(o.query.shape, r)}
+	default:
+		v = &orderVersion{r, basis.source.next(o.query.shape, basis.record, r)}
 	}
+	o.derived = weak.Make(v)
 	return v.source
 }
