@@ -80,8 +80,8 @@ func (n *Node) readIndexed(path tree.Path) (*tree.Tree, []tree.Index, error) {
 }
 
 // FindFrom is like [Map.Find], but reads from t. Pass a tree from [Node.Read] for a linearizable search, or
-// from [Node.TreeAt] to search the past. Using an index then also takes time in proportion to the entries
-// that have changed since t.
+// from [Node.TreeAt] to search the past. The first search of t with an index then also takes time in proportion to the
+// entries that have changed since t; see [Node.AddIndex].
 func (m Map[T]) FindFrom(t *tree.Tree, search Search) (Page[T], error) {
 	return findInMap[T](m.entries, t, t.Revision(), search, indexesAt(m.entries.node, m.entries.path))
 }
@@ -120,7 +120,7 @@ func newPage[T any](revision uint64, items []tree.Item, next string, decode func
 	return page, err
 }
 
-// AddIndex indexes the entries by one or more fields, for [Map.Find], [Node.Eval] and queries over HTTP. List the fields that a
+// AddIndex indexes the entries by one or more fields, for searches, watches, feeds and queries over HTTP. List the fields that a
 // search tests with Equals or In, and then its sort field, if it has one. The cost of a page then hardly
 // depends on the size of the map:
 //

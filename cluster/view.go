@@ -162,7 +162,7 @@ func (v *View[S]) Close() {
 //
 // A watch or a view uses the indexes that exist when it starts. It reads a page from an index if that has all fields of the
 // filter and the order, the offset and limit add up to at most 256, and the item contains no link. Any other page first sorts
-// all children that pass its filter.
+// all children that pass its filter, as does a page at its first change after the index is removed.
 //
 // A search of another tree than the current one first moves the children that differ, unless they are over a sixteenth of
 // all, in which case it scans. The node keeps up to 16 such versions of its indexes until they are unused for a minute.
