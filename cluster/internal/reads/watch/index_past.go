@@ -14,8 +14,9 @@ import (
 const maxPastIndexes = 16
 
 // A version is measured again every pastIndexReview, because it shares less with its index after each write.
-// It is dropped once no search has used it for pastIndexIdle.
-const pastIndexReview, pastIndexIdle = time.Second, time.Minute
+// That delays the node's watches by about 3 µs for each entry that differs, so it must be rare.
+// A version is dropped once no search has used it for pastIndexIdle.
+const pastIndexReview, pastIndexIdle = 10 * time.Second, time.Minute
 
 // pastIndexes keeps the versions of indexes that searches of other trees have derived. They only save time, so each
 // is a cache in the account, and yields its memory to watches.
