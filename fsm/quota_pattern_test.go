@@ -217,6 +217,15 @@ func TestSearchForMatchesStopsAtMaxCost(t *testing.T) {
 	m.expect("", operations[:2]...)
 }
 
+func TestPatternCountsWhatAPutKeeps(t *testing.T) {
+	m := newPatternMachine(t, KnownLevel)
+	m.expect("", quotaOn(t, "t.*", Quota{Items: 4}), set(t, "t.a", `{"name":1,"orders":{"x":1,"y":2}}`))
+	put := Operation{Kind: OpPut, Path: tree.Path{"t", "a"}, Value: parseValue(t, `{"name":2}`), Keeps: KeepObjects}
+	m.expect("", put)
+	put.Value = parseValue(t, `{"name":2,"plan":3}`)
+	m.expect("t.a", put)
+}
+
 func TestPatternBoundsOnLeaveOperations(t *testing.T) {
 	m := newPatternMachine(t, KnownLevel)
 	m.expect("", quotaOn(t, "t.*", Quota{Items: 1}))
@@ -232,15 +241,32 @@ func TestPatternBoundsOnLeaveOperations(t *testing.T) {
 	}
 }
 
+// consume returns a write of a recipe that may use the room of a tenant's quota.
+func consume(tenant string, key, elements int) []Operation {
+	queue := tree.Path{"t", tenant, "q"}
+	return []Operation{
+		{Kind: OpSet, Path: queue.Child(fmt.Sprint("k", key)), Value: tree.ArrayValue(make([]tree.Value, elements)...)},
+		Declare{Declaration: Declaration{Path: queue, Kind: "test", Class: ClassData}, Need: NeedRoom}.Operation(),
+	}
+}
+
+func TestNewMatchInheritsNoRoom(t *testing.T) {
+	m := newPatternMachine(t, KnownLevel)
+	m.expect("", consume("a", 0, 9000)...)
+	m.expect("", quotaOn(t, "t.*", Quota{Items: 1}))
+	m.expect("", consume("a", 1, 700)...)
+	// The path is never vacant, so the base of 9,000 items stays.
+	m.expect("", Operation{Kind: OpRemove, Path: tree.Path{"t", "a"}}, set(t, "t.a", "{}"))
+	if m.matchBases() != 1 {
+		t.Fatalf("%d bases", m.matchBases())
+	}
+	m.expect("", consume("a", 0, 700)...)
+	m.expect("", consume("a", 1, 700)...)
+	m.expect("t.a", consume("a", 2, 700)...)
+}
+
 func TestEachMatchHasItsOwnRoomUntilItIsRemoved(t *testing.T) {
 	m := newPatternMachine(t, KnownLevel)
-	consume := func(tenant string, key, elements int) []Operation {
-		queue := tree.Path{"t", tenant, "q"}
-		return []Operation{
-			{Kind: OpSet, Path: queue.Child(fmt.Sprint("k", key)), Value: tree.ArrayValue(make([]tree.Value, elements)...)},
-			Declare{Declaration: Declaration{Path: queue, Kind: "test", Class: ClassData}, Need: NeedRoom}.Operation(),
-		}
-	}
 	m.expect("", quotaOn(t, "t.*", Quota{Items: 1}))
 	for _, tenant := range []string{"a", "b"} {
 		m.expect("", consume(tenant, 0, 700)...)

@@ -111,8 +111,8 @@ func (d *Draft) setQuotaBase(quota PathQuota, base [3]uint64) {
 }
 
 // freeMatchBase removes one base of a pattern's match if its item is gone. position wraps around. Each change checks
-// one base, so that a removal of any number of items costs nothing. Until then a new item at that path inherits
-// the base, as under a quota of its own.
+// one base, so that a removal of any number of items costs nothing. A new item at that path may find the old
+// base, which coordinationExcuse lowers to the new item's usage as it does after any removal.
 func (d *Draft) freeMatchBase(position uint64) {
 	bases, _ := d.settings.Get(atMatchBases)
 	if bases.Len() == 0 {
