@@ -236,15 +236,20 @@ func (n *Node) historyMetrics(stats history.Stats) []Metric {
 	}
 }
 
+// mirrorLag returns the largest lag among the node's mirrors, in entries and in time.
+func (s partStats) mirrorLag() (behind uint64, delay time.Duration) {
+	for _, report := range s.mirrors {
+		behind, delay = max(behind, report.Behind), max(delay, report.Delay)
+	}
+	return behind, delay
+}
+
 func mirrorMetrics(status Status, part partStats) []Metric {
-	var behind uint64
-	var delay, staleness time.Duration
+	var staleness time.Duration
 	if part.mirroring {
 		staleness = status.Staleness
 	}
-	for _, report := range part.mirrors {
-		behind, delay = max(behind, report.Behind), max(delay, report.Delay)
-	}
+	behind, delay := part.mirrorLag()
 	return []Metric{
 		gauge("gstate_mirrors", "Mirrors that follow this member.", len(part.mirrors)),
 		gauge("gstate_mirror_lag_entries", "Log entries by which the slowest mirror of this member is behind it.", behind),

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"log/slog"
+	"math/bits"
 	"time"
 
 	"example.com/gstate/cluster/internal/queuelayout"
@@ -34,6 +35,9 @@ type internalMethods interface {
 	Narrow(context.Context, tree.Query) (_ *tree.Tree, release func(), _ error)
 	// CheckNoLifetimes is the method of that name of the node's current state.
 	CheckNoLifetimes(tree.Path) error
+	// QuotaWithin returns the path or pattern of a quota that limits only items at or below the given path, if there is one.
+	// Unlike [Node.QuotaPatterns], it visits no matches.
+	QuotaWithin(tree.Path) (pattern string, found bool)
 	// RemovePlain is like [Remove], but fails with [ErrConflict] if CheckNoLifetimes would fail when the write is
 	// applied. Below fsm.ProtectLevel it is Remove.
 	RemovePlain(tree.Path) Op
@@ -48,6 +52,9 @@ type internalMethods interface {
 	WatchAll(ctx context.Context, queries []tree.Query, values []bool, yield func(head Event, events []Event) bool, options ...WatchOption) error
 	// ProgressAt returns an option that requests a progress event as soon as the node has applied a milestone.
 	ProgressAt(*nodehook.Milestones) WatchOption
+	// OwnMirrors returns the number of mirrors that follow the node, and their largest lag in entries and in time.
+	// Unlike [Node.Mirrors], it does not wait for other members.
+	OwnMirrors() (count int, behind uint64, delay time.Duration)
 	// Leaderless returns how long the node has had no leader, and how long RequireLeader allows.
 	Leaderless() (elapsed, limit time.Duration)
 }
@@ -72,6 +79,15 @@ func (m internals) CheckNoLifetimes(path tree.Path) error {
 	return m.node.applied.State().CheckNoLifetimes(path)
 }
 
+func (m internals) QuotaWithin(path tree.Path) (pattern string, found bool) {
+	for _, quota := range m.node.applied.State().Quotas() {
+		if quota.Path.HasPrefix(path) && (quota.Wildcards == 0 || bits.TrailingZeros64(quota.Wildcards) >= len(path)) {
+			return quota.Pattern(), true
+		}
+	}
+	return "", false
+}
+
 func (internals) RemovePlain(path tree.Path) Op {
 	op := Remove(path)
 	op.operation.Spares = fsm.SpareLifetimes
@@ -93,6 +109,12 @@ func (m internals) WatchAll(ctx context.Context, queries []tree.Query, values []
 
 func (internals) ProgressAt(milestones *nodehook.Milestones) WatchOption {
 	return func(o *watchOptions) { o.milestones = milestones }
+}
+
+func (m internals) OwnMirrors() (count int, behind uint64, delay time.Duration) {
+	part := m.node.part.stats()
+	behind, delay = part.mirrorLag()
+	return len(part.mirrors), behind, delay
 }
 
 func (m internals) Leaderless() (elapsed, limit time.Duration) {

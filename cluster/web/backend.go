@@ -63,6 +63,7 @@ type Backend interface {
 	Load(ctx context.Context) (cluster.Load, error)
 	Quotas() []cluster.QuotaUse
 	QuotaPatterns() []cluster.QuotaPattern
+	// QuotaAt lets a Backend also serve package couch.
 	QuotaAt(path tree.Path) cluster.QuotaUse
 	Settings() cluster.Settings
 	Memory() cluster.Memory

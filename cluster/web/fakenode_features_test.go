@@ -66,6 +66,8 @@ func (fakeInternals) Imported(op cluster.Op) cluster.Op                   { retu
 func (fakeInternals) View(*cluster.Tx) *tree.Tree                         { panic("package web has no use for a view") }
 func (fakeInternals) RemovePlain(path tree.Path) cluster.Op               { return cluster.Remove(path) }
 func (fakeInternals) ProgressAt(*nodehook.Milestones) cluster.WatchOption { return nil }
+func (fakeInternals) QuotaWithin(tree.Path) (string, bool)                { return "", false }
+func (fakeInternals) OwnMirrors() (int, uint64, time.Duration)            { return 0, 0, 0 }
 func (fakeInternals) Leaderless() (elapsed, limit time.Duration)          { return 0, math.MaxInt64 }
 
 func (fakeInternals) Narrow(context.Context, tree.Query) (_ *tree.Tree, release func(), _ error) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/web/api"
 )
 
@@ -115,22 +116,11 @@ func (h *handler) mirrors(ctx context.Context, c *call) error {
 	return respond(c.w, http.StatusOK, body)
 }
 
-// ownMirrors summarizes the mirrors of the local node, whose ID is id. It reads the metrics,
-// because Node.Mirrors would make the status wait for other members.
+// ownMirrors summarizes the mirrors of the local node, whose ID is id.
 func (h *handler) ownMirrors(id string) api.MirrorSummary {
-	summary := api.MirrorSummary{Member: id}
-	for _, metric := range h.node.Metrics() {
-		switch metric.Name {
-		case "gstate_mirrors":
-			summary.Count = int(metric.Samples[0].Value)
-		case "gstate_mirror_lag_entries":
-			summary.Behind = uint64(metric.Samples[0].Value)
-		case "gstate_mirror_lag_seconds":
-			summary.Delay = metric.Samples[0].Value
-		}
-	}
-	if summary.Count == 0 {
+	count, behind, delay := nodehook.Open(h.node.Internals()).OwnMirrors()
+	if count == 0 {
 		return api.MirrorSummary{}
 	}
-	return summary
+	return api.MirrorSummary{Member: id, Count: count, Behind: behind, Delay: delay.Seconds()}
 }

@@ -70,16 +70,9 @@ func checkNoGaps(path tree.Path, item tree.Item) (err error) {
 
 // checkNoQuota fails if there is a quota at or below path, or a pattern whose first wildcard is below it.
 func (h *handler) checkNoQuota(path tree.Path) error {
-	for _, use := range h.node.Quotas() {
-		if use.Path.HasPrefix(path) {
-			return notPlain("%v has a quota, which would stay behind", use.Path)
-		}
-	}
-	for _, quota := range h.node.QuotaPatterns() {
-		group, _ := tree.ParseGroup(quota.Pattern)
-		if group.Root().HasPrefix(path) {
-			return notPlain("%s has a quota, which would stay behind", quota.Pattern)
-		}
+	pattern, found := nodehook.Open(h.node.Internals()).QuotaWithin(path)
+	if found {
+		return notPlain("%s has a quota, which would stay behind", pattern)
 	}
 	return nil
 }

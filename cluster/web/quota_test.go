@@ -1,10 +1,13 @@
 package web_test
 
 import (
+	"strings"
 	"testing"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
+	"example.com/gstate/tree"
 )
 
 func TestQuotas(t *testing.T) {
@@ -33,6 +36,65 @@ func TestQuotas(t *testing.T) {
 			{name: "none again", request: "GET /v1/quotas", status: 200, want: `{"quotas":[]}`},
 		} {
 			e.check(t, handler)
+		}
+	})
+}
+
+// noMatchVisits fails the test on each call that takes time in proportion to the matches of a pattern.
+type noMatchVisits struct {
+	web.Backend
+	t *testing.T
+}
+
+func (n noMatchVisits) Metrics() []cluster.Metric {
+	n.t.Error("Metrics is called")
+	return nil
+}
+
+func (n noMatchVisits) QuotaPatterns() []cluster.QuotaPattern {
+	n.t.Error("QuotaPatterns is called")
+	return nil
+}
+
+func TestStatusAndMovesVisitNoMatches(t *testing.T) {
+	onReal(t, func(t *testing.T, node web.Backend) {
+		apply(t, node, cluster.SetQuotaPattern("t.*", cluster.Quota{Items: 9}))
+		apply(t, node, cluster.Set(tree.Path{"t"}, map[string]int{"a": 1, "*": 2}))
+		for _, test := range []struct {
+			method, target, body string
+			status               int
+		}{
+			{"GET", "/v1/status", "", 200},
+			{"POST", "/v1/move", `{"from":"t.a","to":"t.b"}`, 200},
+			{"POST", "/v1/move", `{"from":["t","*"],"to":"t.c"}`, 200},
+			{"POST", "/v1/move", `{"from":"t","to":"u"}`, 409},
+		} {
+			status, text := responseTo(noMatchVisits{node, t}, func(web.Right, tree.Path) bool { return true }, test.method, test.target, test.body)
+			if status != test.status {
+				t.Errorf("%s %s: status %d, %s", test.target, test.body, status, text)
+			}
+		}
+	})
+}
+
+func TestTenantLearnsNoOtherMatch(t *testing.T) {
+	onReal(t, func(t *testing.T, node web.Backend) {
+		apply(t, node, cluster.Set(tree.Path{"rival"}, []int{1, 2, 3}))
+		apply(t, node, cluster.SetQuotaPattern("*", cluster.Quota{Items: 1}))
+		for _, test := range []struct {
+			method, target, body string
+			status               int
+		}{
+			{"GET", "/v1/quotas", "", 403},
+			{"GET", "/metrics", "", 200},
+			{"PUT", "/v1/quotas", `{"pattern":"mine.*"}`, 403},
+			{"PUT", "/v1/state/mine", "[1,2]", 507},
+			{"PUT", "/v1/state/mine", "[1]", 200},
+		} {
+			status, text := responseTo(node, writesMine, test.method, test.target, test.body)
+			if status != test.status || strings.Contains(text, "rival") {
+				t.Errorf("%s %s: status %d, %s", test.method, test.target, status, text)
+			}
 		}
 	})
 }
