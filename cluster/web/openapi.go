@@ -172,6 +172,14 @@ func requestObject(properties schemas, required ...string) *schema {
 	return &schema{Type: "object", Properties: properties, Required: required, Additional: false}
 }
 
+// withOneOf makes the object s require exactly one of the named fields, and returns it.
+func (s *schema) withOneOf(names ...string) *schema {
+	for _, name := range names {
+		s.OneOf = append(s.OneOf, &schema{Required: []string{name}})
+	}
+	return s
+}
+
 // namedSchemas returns the schemas that operations refer to by name.
 func namedSchemas() schemas {
 	// The handler parses these two in on-leave, only for package fsm to reject them with its own message.

@@ -95,7 +95,7 @@ var clusterRoutes = map[string]resource{
 			doc: operationDoc{
 				id: "setQuota", summary: "Set the quota of a path or pattern",
 				note:     "The body has either path or pattern. A pattern, such as tenants.*, limits each match separately. An omitted limit is unlimited, and a body without limits deletes the quota.",
-				request:  jsonOf(requestObject(schemas{"path": ref("Path"), "pattern": stringSchema, "items": integerSchema, "bytes": integerSchema, "children": integerSchema})),
+				request:  jsonOf(requestObject(schemas{"path": ref("Path"), "pattern": stringSchema, "items": integerSchema, "bytes": integerSchema, "children": integerSchema}).withOneOf("path", "pattern")),
 				response: jsonNamed("WriteResult"),
 			},
 		},

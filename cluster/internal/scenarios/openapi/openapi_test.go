@@ -196,6 +196,8 @@ func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
 		d.send(200, "POST", "/v1/query", `{"path": "nothing"}`)
 		d.send(200, "PUT", "/v1/quotas", `{"path": "users", "items": 1000}`)
 		d.send(400, "PUT", "/v1/quotas", `{"items": 1000}`)
+		d.send(200, "PUT", "/v1/quotas", `{"pattern": "*", "items": 100000}`)
+		d.send(400, "PUT", "/v1/quotas", `{"path": "users", "pattern": "users.*"}`)
 		d.send(200, "PUT", "/v1/settings", `{"watches": 200}`)
 		d.send(200, "PUT", "/v1/settings", `{"leader_zones": "west,east"}`)
 		d.send(400, "PUT", "/v1/settings", `{"watchers": 200}`)
