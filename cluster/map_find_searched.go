@@ -37,8 +37,9 @@ func (tx *Tx) readSearched(path tree.Path, searched tree.Searched) bool {
 		tx.needsCommitted = true
 		return true
 	}
-	written, ok := readset.Entries(path, tx.changes)
-	if !ok {
+	written := tx.writtenEntries(path)
+	listed := written.Follow(path, tx.changes)
+	if !listed {
 		return false
 	}
 	// The members check the state before the transaction's writes.
@@ -48,7 +49,7 @@ func (tx *Tx) readSearched(path tree.Path, searched tree.Searched) bool {
 		_, exists := entries.Child(key)
 		if exists {
 			stored = append(stored, key)
-		} else if !slices.Contains(written, key) { // the key may be provisional, and the real one sorts elsewhere
+		} else if !written.Has(key) { // the key may be provisional, and the real one sorts elsewhere
 			searched.Low, searched.High = nil, nil
 		}
 	}
@@ -57,10 +58,29 @@ func (tx *Tx) readSearched(path tree.Path, searched tree.Searched) bool {
 		return false
 	}
 	// A write can merge into an entry, so the filter cannot tell from the stored entry whether the result matches.
-	for _, key := range written {
+	for _, key := range written.Take() {
 		tx.readBase(path.Child(key), fsm.CondUnmodified)
 	}
 	return true
+}
+
+// writtenEntries returns the record of the transaction's writes to the map at path.
+func (tx *Tx) writtenEntries(path tree.Path) *readset.Entries {
+	if tx.entries == nil {
+		tx.entries = map[string]*readset.Entries{}
+	}
+	name := path.String()
+	if tx.entries[name] == nil {
+		tx.entries[name] = new(readset.Entries)
+	}
+	return tx.entries[name]
+}
+
+// readsWhole reports whether the read set already has everything on which a search of the map at path in view can depend.
+func (tx *Tx) readsWhole(path tree.Path, view *tree.Tree) bool {
+	entries, _ := view.Get(path)
+	_, whole := tx.reads[readKey{fsm.CondUnmodified, path.String()}]
+	return whole && !entries.HasLinks() && !slices.ContainsFunc(tx.moving, path.HasPrefix)
 }
 
 // readSpelling adds to the read set that no entry comes to store a field of query's filter under a key in another case,

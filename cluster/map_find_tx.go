@@ -32,8 +32,8 @@ import (
 // On a node that has just started, FindIn may wait for a leader, for up to [Config.LeaderWait].
 func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
 	view, indexes := tx.draft.Tree(), indexesAt(m.entries.node, m.entries.path)
-	recorded := false
-	if tx.checksChanges(m.entries.path) {
+	recorded := tx.readsWhole(m.entries.path, view)
+	if !recorded && tx.checksChanges(m.entries.path) {
 		searched, ok := tree.SearchedBy[T](view, m.entries.path, search.inTree(), indexes...)
 		recorded = ok && tx.readSearched(m.entries.path, searched)
 	}

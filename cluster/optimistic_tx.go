@@ -45,6 +45,8 @@ type Tx struct {
 	searchWork int
 	// searchBytes is the size of the conditions of the kind fsm.CondSearched.
 	searchBytes searchBytes
+	// entries has the written entries of each searched map, by the text of its path.
+	entries map[string]*readset.Entries
 	// err collects the errors of invalid reads.
 	err error
 }
