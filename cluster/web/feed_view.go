@@ -81,8 +81,15 @@ func (v *feedView) changes(e cluster.Event, before tree.Value) []tree.Delta {
 
 // steps is like stepsTo.
 func (v *feedView) steps(e cluster.Event, before tree.Value) []step {
-	if _, previous := e.Results(); v == nil || v.stored || previous == nil {
+	now, previous := e.Results()
+	if v == nil || v.stored || previous == nil {
 		return stepsTo(e, before)
+	}
+	if !v.needsValues() {
+		rows, aligned := now.ListSplices(previous)
+		if aligned {
+			return splicePatch(rows)
+		}
 	}
 	differences, isList := v.differences(e, before)
 	if isList {
