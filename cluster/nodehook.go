@@ -46,7 +46,7 @@ type internalMethods interface {
 	// View returns the tree as a transaction sees it, and adds nothing to its read set.
 	View(*Tx) *tree.Tree
 	// WatchAll watches several queries at one revision, until yield returns false or the watch fails. head has
-	// no result. Unless it is a progress event, events has one for each query, in which Progress marks an unchanged
+	// no result. Unless the option Progress has caused it, events has one for each query, in which Progress marks an unchanged
 	// result. That slice is valid only during the call. values reports which queries need Event.Value.
 	// The options that apply are Progress, ProgressAt, RequireLeader and GuardLinks.
 	WatchAll(ctx context.Context, queries []tree.Query, values []bool, yield func(head Event, events []Event) bool, options ...WatchOption) error

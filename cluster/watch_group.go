@@ -85,7 +85,11 @@ func (g *watchGroup) step(ctx context.Context) error {
 	if err != nil || due == notDue || due == dueInterval && sent {
 		return err
 	}
-	err = g.send(Event{Progress: true}, nil)
+	if due == dueMilestone {
+		err = g.sendAll(Event{Progress: true})
+	} else {
+		err = g.send(Event{Progress: true}, nil)
+	}
 	if err == nil {
 		g.options.milestones.Pass(g.revision)
 	}
@@ -130,15 +134,22 @@ func (g *watchGroup) poll(first bool) (sent bool, _ error) {
 	if !first && !slices.ContainsFunc(g.events, func(e Event) bool { return e.result != nil }) {
 		return false, nil
 	}
+	return true, g.sendAll(Event{Synced: first})
+}
+
+// sendAll is like send with g.events, in which each member that has no event yet gets a progress event.
+func (g *watchGroup) sendAll(head Event) error {
+	defer clear(g.events)
 	for i, member := range g.members {
-		if g.events[i].result == nil {
-			err = member.emit(Event{Progress: true}, member.result, g.revision)
+		if g.events[i].result != nil {
+			continue
 		}
+		err := member.emit(Event{Progress: true}, member.result, g.revision)
 		if err != nil {
-			return false, err
+			return err
 		}
 	}
-	return true, g.send(Event{Synced: first}, g.events)
+	return g.send(head, g.events)
 }
 
 // send completes head, and yields it with the members' events.

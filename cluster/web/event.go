@@ -69,6 +69,11 @@ func (t *eventEncoder) compares(e cluster.Event) bool {
 	return !e.Progress && (t.deltas || t.changes || t.onlyChanges || t.onlyChildren || t.resumed && e.Synced)
 }
 
+// assume records that the client has the result of e, although no frame has had it.
+func (t *eventEncoder) assume(e cluster.Event) {
+	t.existed, t.value, t.sentResult = e.Exists, e.Value, true
+}
+
 func (t *eventEncoder) frame(e cluster.Event) content {
 	existed, before := t.existed, t.value
 	t.existed, t.value, t.held = e.Exists, e.Value, 0

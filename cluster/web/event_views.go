@@ -98,6 +98,17 @@ func (t *viewsEncoder) writeResult(j *jsonWriter, events []cluster.Event) {
 	j.text("}")
 }
 
+// whole returns all views as a reset would send them. Unlike frame, it accepts the events that show has skipped.
+func (t *viewsEncoder) whole(events []cluster.Event) content {
+	return func(j *jsonWriter) {
+		shown := make([]cluster.Event, len(events))
+		for i, e := range events {
+			shown[i], _ = t.views[i].show(e, t.views[i].value)
+		}
+		t.writeResult(j, shown)
+	}
+}
+
 // sent records that the client has got events.
 func (t *viewsEncoder) sent(events []cluster.Event) {
 	for i, e := range events {

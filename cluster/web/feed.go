@@ -77,18 +77,21 @@ type FeedConfig struct {
 // serves the stream of GET /v1/watch at any URL path. Browsers follow it with [FeedScript] or an EventSource, and Go
 // programs with Client.WatchFeed of package client. Client.Watch and the CLI need Select, and a path that ends in /v1/watch.
 //
-// A caller gets only the present result and its later changes. Every stream begins with an event that has
+// A caller gets only the present result and its later changes. A stream begins with an event that has
 // "reset" set, even if it resumes, and the client must then discard what it has kept. The parameter since and the
-// header Last-Event-ID only make a node that lags wait for that revision. Events have neither
+// header Last-Event-ID make a node that lags wait for that revision. Events have neither
 // "expelled" nor "reasons", and the node's errors have no details, because those can describe other items.
 // Revisions are those of the whole tree.
+//
+// A client that keeps its result between streams can avoid the reset after a stream has reached its age; see [api.ResumeParameter].
+// [FeedScript] and the Go client do so.
 //
 // No parameter adds to the result. The paths in "changes" and "children" begin with the request's parameter path, and
 // continue with the keys of the result, or with positions if it is a list. A collection that does not exist is sent as
 // an empty one, so a caller does not learn when another caller stores the first record. The same holds for a
 // filter or pattern below the top of the query.
 //
-// The feed uses the parameters since, revision, delta, pace, progress, require-leader, timeout and gstate-stream, and with
+// The feed uses the parameters since, revision, delta, pace, progress, require-leader, timeout, gstate-stream and gstate-resume, and with
 // Select also path, changes, only-changes and only-children. It refuses rev, at, every, end-when-slow and only-revisions
 // with status 400. All other parameters are the service's own, and only Select or Views reads them.
 //
@@ -218,24 +221,28 @@ func (f *feed) authorizer(c *call) func(*http.Request) (Rights, error) {
 }
 
 // resumeFeed waits, as resume does, until the node is as recent as the client's last event. The watch then starts
-// with a reset, because that event may belong to another query or caller. rolledBack reports that the cluster does not
-// have the event's revision.
-func (h *handler) resumeFeed(ctx context.Context, c *call) (rolledBack bool, _ error) {
+// with a reset, because that event may belong to another query or caller. Only the hash in its ID can avoid that; see feed_resume.go.
+func (h *handler) resumeFeed(ctx context.Context, c *call) (watchStart, error) {
+	from := watchStart{reset: true, rolledBack: c.neverIssued}
 	since, seen, err := c.lastPosition()
 	if err != nil || since == nil {
-		return false, err
+		return from, err
 	}
 	if _, err := h.node.ReadAt(ctx, 0); err != nil { // a node that has caught up knows the identity
-		return false, conceal(err)
+		return from, conceal(err)
 	}
-	if own := h.reportIdentity(c.w); seen != "" && own != "" && own != seen {
-		return false, nil
+	if own := h.reportIdentity(c.w); seen.identity != "" && own != "" && own != seen.identity {
+		return from, nil
 	}
 	if h.neverIssued(ctx, since.Revision) {
-		return true, nil
+		from.rolledBack = true
+		return from, nil
+	}
+	if !from.rolledBack && c.keepsResult() {
+		from.hash = seen.hash
 	}
 	_, err = h.node.ReadAt(ctx, since.Revision)
-	return false, conceal(err)
+	return from, conceal(err)
 }
 
 // refusesLinks reports whether the query must follow no link. That includes one below the query's own path, which

@@ -55,7 +55,7 @@ class Feed {
   #status = { state: 'connecting' };
   /** Whether the views are a result of the present source and credentials. */
   #current = false;
-  /** The ID of the last event, which keeps the next instance from sending an older state. */
+  /** The ID of the last event, which keeps the next instance from sending an older state. After an aged stream, it has a hash of the views. */
   #lastID = '';
   /** The pending calls of reached. */
   #waiters = new Set();
@@ -171,7 +171,7 @@ class Feed {
     attempt.init.headers.set('Accept', 'text/event-stream');
     attempt.slot = await takeSlot(attempt.url);
     // Unlike the header Last-Event-ID, the parameter since needs no CORS preflight.
-    const response = await attempt.fetch({ delta: true, since: this.#lastID, revision: attempt.asked });
+    const response = await attempt.fetch({ delta: true, since: this.#lastID, revision: attempt.asked, 'gstate-resume': true });
     if (!response.ok) throw responseError(response.status, await attempt.race(response.json().catch(() => null)), response.headers);
     if (!response.headers.get('Content-Type')?.startsWith('text/event-stream')) {
       throw responseError(response.status, { detail: 'the response is not an event stream; check the URL' });
@@ -234,6 +234,7 @@ class Feed {
 
   #discard() {
     const before = this.#views;
+    this.#lastID = this.#lastID.split('~', 2).join('~'); // without the hash, so that the next stream sends the views again
     // The views keep their names and types, so that the page's usual code clears the screen.
     const emptied = (view) => Array.isArray(view) ? [] : isContainer(view) ? {} : typeof view === 'number' ? 0 : null;
     const empty = this.#named ? Object.fromEntries(Object.entries(before).map(([name, view]) => [name, emptied(view)])) : emptied(before);

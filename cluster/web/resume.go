@@ -19,9 +19,9 @@ func (h *handler) resume(ctx context.Context, c *call) (since *cluster.Position,
 	if err != nil || since == nil {
 		return nil, false, err
 	}
-	if seen != "" {
+	if seen.identity != "" {
 		_, err = h.node.ReadAt(ctx, 0) // a node that has caught up knows the identity
-		if own := h.reportIdentity(c.w); err != nil || own != "" && own != seen {
+		if own := h.reportIdentity(c.w); err != nil || own != "" && own != seen.identity {
 			return nil, true, err
 		}
 	}
@@ -36,19 +36,27 @@ func (h *handler) resume(ctx context.Context, c *call) (since *cluster.Position,
 	return since, false, err
 }
 
-// lastPosition returns the position of the client's last event or nil, and the identity of its cluster or "".
-func (c *call) lastPosition() (_ *cluster.Position, identity string, _ error) {
+// eventOrigin is what a client knows about its last event besides the position. Each field may be empty.
+type eventOrigin struct {
+	// identity is that of the cluster, and hash that of a feed's result.
+	identity, hash string
+}
+
+// lastPosition returns the position of the client's last event or nil, and its origin.
+func (c *call) lastPosition() (*cluster.Position, eventOrigin, error) {
 	revision, origin, err := c.lastEventID()
 	if err != nil || revision == nil {
-		return nil, "", err
+		return nil, eventOrigin{}, err
 	}
 	identity, text, _ := strings.Cut(origin, timeSeparator)
+	text, hash, _ := strings.Cut(text, timeSeparator)
 	text = cmp.Or(text, c.r.Header.Get(api.TimeHeader), "0")
 	time, err := strconv.ParseUint(text, 10, 63)
 	if err != nil {
-		return nil, "", invalid("the time %.40q in %s or in the event ID is not a non-negative integer", text, api.TimeHeader)
+		return nil, eventOrigin{}, invalid("the time %.40q in %s or in the event ID is not a non-negative integer", text, api.TimeHeader)
 	}
-	return &cluster.Position{Revision: *revision, Time: int64(time)}, cmp.Or(identity, c.r.Header.Get(api.IdentityHeader)), nil
+	identity = cmp.Or(identity, c.r.Header.Get(api.IdentityHeader))
+	return &cluster.Position{Revision: *revision, Time: int64(time)}, eventOrigin{identity, hash}, nil
 }
 
 // neverIssued reports whether the cluster as a whole is known not to have reached revision.
@@ -78,7 +86,7 @@ func withRetry(frame content) content {
 	}
 }
 
-// timeSeparator precedes the time in an event ID. No identity contains it, and a URL need not escape it.
+// timeSeparator precedes the time in an event ID, and any hash after that. No identity contains it, and a URL need not escape it.
 const timeSeparator = "~"
 
 // positionWriter returns a function that adds to a frame what the client must send back to resume after it.
@@ -105,7 +113,7 @@ func (h *handler) positionWriter(c *call) func(content, cluster.Position) conten
 }
 
 // parseEventID parses a revision, which may be followed by a hyphen and the cluster's identity. The identity
-// that it returns includes any time; see lastPosition.
+// that it returns includes any time and hash; see lastPosition.
 func parseEventID(name, text string) (_ *uint64, identity string, _ error) {
 	const minIdentityBytes = 16 // a range such as 3-5 remains an error
 	if number, rest, _ := strings.Cut(text, "-"); len(rest) >= minIdentityBytes {

@@ -114,15 +114,15 @@ func (s *stream) close() {
 var permanentErrors = []error{cluster.ErrSlow, cluster.ErrNoLeader, cluster.ErrTooLarge, ErrUnauthenticated, ErrForbidden}
 
 // end returns err if the stream has not been opened, so that it becomes an error response. Otherwise it
-// returns nil, after sending an error event if the client must not simply reconnect, or reconnectSoon after errAged.
-func (s *stream) end(err error) error {
+// returns nil, after sending an error event if the client must not simply reconnect, or reconnectSoon with lastID after errAged.
+func (s *stream) end(err error, lastID string) error {
 	if !s.opened {
 		return err
 	}
 	if slices.ContainsFunc(permanentErrors, func(known error) bool { return errors.Is(err, known) }) {
 		_ = s.send(context.Background(), frameOf(eventField(api.EventError), problemOf(err))) // the stream ends anyway
 	} else if errors.Is(err, errAged) {
-		_ = s.send(context.Background(), reconnectSoon)
+		_ = s.send(context.Background(), reconnectSoon(lastID))
 	}
 	return nil
 }

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"math"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -95,8 +97,11 @@ func TestStreamsWithTheHighestAgeDoNotEnd(t *testing.T) {
 }
 
 // The last event has the node's revision, so that an idle watch resumes whatever the history has lost meanwhile.
-func TestWatchOfEveryChangeAges(t *testing.T) {
-	for _, parameters := range []string{"every=true", "end-when-slow=true", "every=true&since=1", "every=true&pace=1m", "every=true&progress=7s&only-children=true"} {
+func TestWatchEndsWithItsRevision(t *testing.T) {
+	for _, parameters := range []string{
+		"", "pace=1m", "delta=true", "only-revisions=true",
+		"every=true", "end-when-slow=true", "every=true&since=1", "every=true&pace=1m", "every=true&progress=7s&only-children=true",
+	} {
 		withRooms(t, func(t *testing.T, node *cluster.Node) {
 			s := openAs(t, streamHandlers(node, 10*time.Second, false, nil)["API"], "", "path=rooms&"+parameters)
 			time.Sleep(7500 * time.Millisecond)
@@ -110,6 +115,47 @@ func TestWatchOfEveryChangeAges(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Another record of the collection changes during each stream, which does not change the result.
+func TestWatchWithoutHistoryIsNotResetAtItsAge(t *testing.T) {
+	withRooms(t, func(t *testing.T, node *cluster.Node) {
+		h := web.Handler(node, web.Config{Authorize: readsAndWrites, MaxStreamAge: 10 * time.Second})
+		parameters := "text=" + url.QueryEscape(`rooms[members.anna = true keyed] $value`)
+		s := openAs(t, h, "", parameters)
+		for n := range 3 {
+			mustApply(t, node, cluster.Put(tree.Path{"rooms", "bob", "secret"}, n))
+			s = openAs(t, h, "", parameters+"&since="+s.idAtEnd(t))
+			s.expect(t, 200, "event: synced", "reset", "result")
+		}
+	})
+}
+
+// idAtEnd waits until the stream has aged, and returns its last ID.
+func (s *openStream) idAtEnd(t *testing.T) string {
+	t.Helper()
+	time.Sleep(10 * time.Second)
+	synctest.Wait()
+	text := s.text()
+	if !s.ended.Load() || !strings.HasSuffix(text, "retry: 100\n\n") {
+		t.Fatalf("the stream has not aged:\n%s", text)
+	}
+	id, _, _ := strings.Cut(text[strings.LastIndex(text, "id: ")+len("id: "):], "\n")
+	return id
+}
+
+// withoutProgress is a node whose watches have no progress events.
+type withoutProgress struct{ *cluster.Node }
+
+func (n withoutProgress) Watch(ctx context.Context, query tree.Query, _ ...cluster.WatchOption) iter.Seq2[cluster.Event, error] {
+	return n.Node.Watch(ctx, query)
+}
+
+func TestStreamAgesWithoutItsLastEvent(t *testing.T) {
+	withRooms(t, func(t *testing.T, node *cluster.Node) {
+		h := web.Handler(withoutProgress{node}, web.Config{Authorize: readsAndWrites, MaxStreamAge: time.Second, EventTimeout: time.Second})
+		openAs(t, h, "", "path=rooms").idAtEnd(t)
+	})
 }
 
 func TestSlowReaderOfEveryChangeDoesNotOutlastTheAge(t *testing.T) {

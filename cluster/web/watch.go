@@ -51,7 +51,7 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	f := &follower{h: h, c: c, queries: queries, from: from}
+	f := &follower{h: h, c: c, queries: queries, from: from, keepsResult: c.keepsResult()}
 	defer f.release()
 	err = f.admit(ctx)
 	if err != nil {
@@ -74,17 +74,16 @@ type watchStart struct {
 	since *cluster.Position
 	// reset and rolledBack set the fields of the same names in the first event.
 	reset, rolledBack bool
+	// hash is that of the result which the client of a feed has kept, or empty.
+	hash string
 }
 
 // startOf waits until the node can continue the client's earlier stream, if there was one.
 func (h *handler) startOf(ctx context.Context, c *call) (from watchStart, err error) {
 	if c.selected != nil {
-		from.reset = true
-		from.rolledBack, err = h.resumeFeed(ctx, c)
-		from.rolledBack = from.rolledBack || c.neverIssued
-	} else {
-		from.since, from.reset, err = h.resume(ctx, c)
+		return h.resumeFeed(ctx, c)
 	}
+	from.since, from.reset, err = h.resume(ctx, c)
 	return from, err
 }
 

@@ -24,22 +24,27 @@ type follower struct {
 	// queries has exactly one query, unless they are the views of a feed. releases has the results of checkQuery.
 	queries  []tree.Query
 	releases []func()
+	// keepsResult reports that the request has api.ResumeParameter, and is one of a feed.
+	keepsResult bool
 	// from is how the current watch begins, and begun reports that it has sent an event.
 	from  watchStart
 	begun bool
 	// paces reports that the last event was sent, and that the request wants a pause after it.
 	paces bool
+	// lastID is the ID with the hash of the client's result, if the stream has aged and the client wants one.
+	lastID string
 
-	// The remaining fields are set by follow. ctx ends the stream even within an event, and age only between events.
+	// The remaining fields are set by follow. cancel ends ctx, and the stream even within an event. stopWaiting ends it only between events.
 	ctx          context.Context
 	cancel       context.CancelCauseFunc
+	stopWaiting  context.CancelCauseFunc
 	age          *streamAge
 	access       *watchAccess
 	out          *stream
 	withPosition func(content, cluster.Position) content
-	// monitor is nil unless the stream is a feed's, and milestones unless it is that or reports every change.
-	monitor    *feedMonitor
-	milestones *nodehook.Milestones
+	milestones   *nodehook.Milestones
+	// monitor is nil unless the stream is a feed's.
+	monitor *feedMonitor
 }
 
 // admit waits for a turn to open the watch, and checks its queries. The caller must call release, even after an error.
@@ -68,11 +73,9 @@ func (f *follower) release() {
 func (f *follower) follow() error {
 	h, c := f.h, f.c
 	f.ctx, f.cancel = context.WithCancelCause(c.r.Context())
-	f.access = &watchAccess{c: c}
+	f.access, f.milestones = &watchAccess{c: c}, nodehook.NewMilestones()
 	if h.feed == nil {
 		f.access.path = f.queries[0].Path()
-	} else {
-		f.milestones = nodehook.NewMilestones()
 	}
 	defer f.access.repanic()
 	f.out = newStream(permit.BeginStream(c.w), h.cfg, h.framing)
@@ -80,25 +83,22 @@ func (f *follower) follow() error {
 	defer f.out.close()
 	defer func() { f.monitor.stop() }()
 	defer f.cancel(nil)
-	// The age ends only the wait for the next event, so it never cuts an event short.
 	var waiting context.Context
-	waiting, f.age = withStreamAge(f.ctx)
+	waiting, f.stopWaiting = context.WithCancelCause(f.ctx)
+	f.age = newStreamAge(waiting)
 	defer f.age.stop()
 	f.withPosition = h.positionWriter(c)
 	c.memory.Stream()
 	var err error
-	switch {
-	case h.feed != nil:
+	if h.feed != nil {
 		err = f.watchSelections(waiting)
-	case c.every || c.endWhenSlow:
-		err = f.watchEveryChange(waiting)
-	default:
-		err = f.watchOne(waiting, waiting)
+	} else {
+		err = f.watchOne(waiting)
 	}
 	if err == nil || f.out.opened && f.access.selectFailed() {
 		return nil // an error event would describe the watch, and could keep the client from reconnecting
 	}
-	return f.out.end(cmp.Or(f.access.refusal(), c.selected.conceal(err)))
+	return f.out.end(cmp.Or(f.access.refusal(), c.selected.conceal(err)), f.lastID)
 }
 
 // watchSelections watches the selection of a feed, and then each one that replaces it.
@@ -137,29 +137,30 @@ func (f *follower) watchSelection(ctx context.Context) error {
 	if f.h.feed.hasViews() {
 		return f.watchViews(ctx)
 	}
-	return f.watchOne(ctx, ctx)
+	return f.watchOne(ctx)
 }
 
-// watchEveryChange is like watchOne, but the end of young asks for one more event, which is a progress event if nothing
-// has changed. The client thus resumes from the present. The revision of its last change may have left the history,
-// and a caller that may not read the past can resume only if nothing at its paths is newer.
-func (f *follower) watchEveryChange(young context.Context) error {
-	f.milestones = nodehook.NewMilestones()
-	defer context.AfterFunc(young, func() { f.milestones.Add(0) })()
-	return f.watchOne(f.ctx, young)
+// agePassed asks for one last event, which is a progress event if nothing has changed. The client thus resumes from the
+// present. The revision of its last change may have left the history, and a caller that may not read the past can resume
+// only if nothing at its paths is newer. In a feed, that event has the results for lastID. agePassed runs on the timer's goroutine.
+func (f *follower) agePassed() {
+	if f.h.feed != nil && !f.keepsResult {
+		f.stopWaiting(errAged) // the next stream begins with a reset anyway
+		return
+	}
+	f.milestones.Finish()
+	// A wrapper of the node may withhold that event.
+	overdue := time.AfterFunc(f.h.cfg.EventTimeout, func() { f.stopWaiting(errAged) })
+	context.AfterFunc(f.ctx, func() { overdue.Stop() })
 }
 
 func (f *follower) watchOptions() []cluster.WatchOption {
-	options := append(f.c.watchOptions(f.from.since), cluster.GuardLinks(f.access.checkLinks), cluster.GuardHistory(f.access.checkPast))
-	if f.milestones != nil {
-		options = append(options, nodehook.Open(f.h.node.Internals()).ProgressAt(f.milestones))
-	}
-	return options
+	return append(f.c.watchOptions(f.from.since), cluster.GuardLinks(f.access.checkLinks), cluster.GuardHistory(f.access.checkPast),
+		nodehook.Open(f.h.node.Internals()).ProgressAt(f.milestones))
 }
 
-// watchOne sends the events of the only query, until the watch fails or ctx ends. The end of young, which is ctx or
-// derived from it, makes the current or next event the last.
-func (f *follower) watchOne(ctx, young context.Context) error {
+// watchOne sends the events of the only query, until the watch fails, ctx ends or the stream has aged.
+func (f *follower) watchOne(ctx context.Context) error {
 	c, query, options := f.c, f.queries[0], f.watchOptions()
 	encoder := &eventEncoder{
 		resumed: f.from.since != nil, path: query.Path(), deltas: c.options.delta, changes: c.options.changes,
@@ -176,11 +177,10 @@ func (f *follower) watchOne(ctx, young context.Context) error {
 		if err == nil {
 			err = f.sendOne(encoder, event)
 		}
-		err = cmp.Or(err, context.Cause(young))
 		if err != nil {
 			return err
 		}
-		f.rest(young)
+		f.rest(ctx)
 	}
 	return nil
 }
@@ -194,12 +194,22 @@ func (f *follower) sendOne(encoder *eventEncoder, event cluster.Event) error {
 	if !visible {
 		return nil
 	}
-	before := *encoder
-	return f.send(event, encoder.compares(event) && isLarge(event), func() (content, int64) {
-		*encoder = before
-		frame := encoder.frame(event)
-		return frame, encoder.held
-	})
+	result := func(j *jsonWriter) { j.boolean(event.Exists).value(resultOf(event)) }
+	if f.clientHas(result) {
+		encoder.assume(event)
+		err = f.sendUnchanged(event)
+	} else {
+		before := *encoder
+		err = f.send(event, encoder.compares(event) && isLarge(event), func() (content, int64) {
+			*encoder = before
+			frame := encoder.frame(event)
+			return frame, encoder.held
+		})
+	}
+	if err != nil {
+		return err
+	}
+	return f.endIfAged(event, result)
 }
 
 // watchViews is like watchOne for the views of a feed.
@@ -227,7 +237,27 @@ func (f *follower) sendViews(encoder *viewsEncoder, head cluster.Event, events [
 		return err
 	}
 	defer encoder.sent(events)
-	return f.send(head, encoder.comparesLarge(head, events), func() (content, int64) { return encoder.frame(head, events) })
+	result := encoder.whole(events)
+	if f.clientHas(result) {
+		err = f.sendUnchanged(head)
+	} else {
+		err = f.send(head, encoder.comparesLarge(head, events), func() (content, int64) { return encoder.frame(head, events) })
+	}
+	if err != nil || len(events) < len(f.queries) { // an aged stream gets another event, with the results
+		return err
+	}
+	return f.endIfAged(head, result)
+}
+
+// endIfAged returns errAged if event, which has been sent, is the last of the stream. result writes what the client now has.
+func (f *follower) endIfAged(event cluster.Event, result content) error {
+	if !f.age.hasPassed() {
+		return nil
+	}
+	if f.keepsResult {
+		f.lastID = f.idWithHash(event.Position(), result)
+	}
+	return errAged
 }
 
 // begin authorizes an event, and returns it as the client may see it.
@@ -259,7 +289,7 @@ func (f *follower) send(event cluster.Event, large bool, encode func() (content,
 	}
 	err = f.out.send(f.ctx, frame)
 	if first {
-		f.age.start(h.cfg.MaxStreamAge)
+		f.age.start(h.cfg.MaxStreamAge, f.agePassed)
 	}
 	f.begun, f.paces = true, c.pace > 0
 	return err
@@ -268,7 +298,7 @@ func (f *follower) send(event cluster.Event, large bool, encode func() (content,
 // open commits the response to be a stream, whose first event has the given revision.
 func (f *follower) open(revision uint64) {
 	if f.h.feed != nil {
-		f.monitor = &feedMonitor{h: f.h, recheck: f.access.checkIdle, end: f.age.cancel, needsLeader: !f.c.requireLeader}
+		f.monitor = &feedMonitor{h: f.h, recheck: f.access.checkIdle, end: f.stopWaiting, needsLeader: !f.c.requireLeader}
 		f.monitor.start(f.c.w.Header(), f.milestones, revision)
 	}
 	f.out.open(f.access.checkIdle, f.cancel)
@@ -282,6 +312,7 @@ func (f *follower) rest(ctx context.Context) {
 		select {
 		case <-time.After(f.c.pace):
 		case <-ctx.Done():
+		case <-f.age.young.Done():
 		}
 	}
 }

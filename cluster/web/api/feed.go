@@ -14,3 +14,12 @@ const ViewsHeader = "Gstate-Views"
 // parameter "revision", it asks that stream for a progress event once the node has applied that revision. The response has
 // status 204, or 404 if the client must open a new stream instead.
 const StreamParameter = "gstate-stream"
+
+// ResumeParameter is the URL parameter, or the request header, with whose value "true" the client of a feed says that it keeps its
+// result between streams. A stream that reaches its maximum age then ends with a progress event, and with an ID that has a hash of
+// the result. The client returns that ID in the header Last-Event-ID or the parameter "since", to any node.
+//
+// If the caller's present result has the same hash, the new stream does not begin with a reset, but with an empty patch, or
+// with [EventSynced] if the request does not want patches. A client that has discarded its result must not send that ID.
+// A cluster below feature level 10 issues no such ID.
+const ResumeParameter = "gstate-resume"

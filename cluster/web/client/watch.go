@@ -57,7 +57,8 @@ const (
 // back, as when all members restart from older copies of their disks, RolledBack is set too.
 //
 // Watch also works with a feed of package web that has Select, whose service decides what path means. A feed sets Reset
-// at the start of each stream, and when the service chooses another query. That event may repeat the last revision.
+// at the start of a stream, and when the service chooses another query. That event may repeat the last revision.
+// The feed does not send an unchanged result again after it has ended a stream for its age.
 // A feed with Views needs [Client.WatchFeed], and the error matches [ErrInvalid].
 func (c *Client) Watch(ctx context.Context, path tree.Path, options ...Option) iter.Seq2[api.Event, error] {
 	r := request{caller: "Watch", query: url.Values{"path": {path.String()}}}
@@ -125,9 +126,10 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 				received = true
 				return !at.advance(e) || yield(e.Event, nil)
 			})
-			if received && errors.Is(err, errAged) {
+			end, aged := errors.AsType[agedError](err)
+			if received && aged {
 				n-- // this node works, whereas the next one may take a whole timeout to fail
-				at.aged = true
+				at.age(end.id)
 			} else {
 				link.set("")
 			}
@@ -250,6 +252,8 @@ type position struct {
 	every bool
 	// aged reports that the stream of the last event has ended because of its age.
 	aged bool
+	// lastID is the ID with which a feed has ended that stream, or empty. It has a hash of the result.
+	lastID string
 	// since is the last revision received, and last is the last result delivered, or nil.
 	since *uint64
 	last  *api.QueryResult
@@ -262,13 +266,22 @@ type position struct {
 // resume returns r for a stream that continues at p.
 func (p *position) resume(r request) request {
 	r.header = http.Header{api.TimeHeader: {cmp.Or(p.time, "0")}}
+	r.header.Set(api.ResumeParameter, "true") // the API would refuse it as a parameter
 	if p.since != nil {
-		r.header.Set("Last-Event-Id", strconv.FormatUint(*p.since, 10))
+		r.header.Set("Last-Event-Id", cmp.Or(p.lastID, strconv.FormatUint(*p.since, 10)))
 		if p.identity != "" {
 			r.header.Set(api.IdentityHeader, p.identity)
 		}
 	}
 	return r
+}
+
+// age records that a stream with events has ended because of its age, with the given ID or none.
+func (p *position) age(id string) {
+	p.aged = true
+	if strings.HasPrefix(id, strconv.FormatUint(*p.since, 10)+"-") { // otherwise advance has dropped the stream's last event
+		p.lastID = id
+	}
 }
 
 // advance records an event, and reports whether to deliver it: it must be newer and have a
@@ -279,7 +292,7 @@ func (p *position) advance(e event) bool {
 	if e.RolledBack || p.identity != "" && e.identity != "" && e.identity != p.identity {
 		p.since, p.last = nil, nil // the node has started over
 	}
-	p.identity, p.aged = cmp.Or(e.identity, p.identity), false
+	p.identity, p.aged, p.lastID = cmp.Or(e.identity, p.identity), false, ""
 	// A feed can have another result at the same revision, if the caller or its query has changed.
 	if p.since != nil && (e.Revision < *p.since || e.Revision == *p.since && (!e.Reset || p.every)) {
 		return false
@@ -351,8 +364,17 @@ type frame struct {
 	data       []byte
 }
 
-// errAged is the end of a stream whose last field is "retry". A node sends that when the stream has reached its maximum age.
-var errAged = fmt.Errorf("the node has ended the stream because of its age: %w", io.EOF)
+// agedError is the end of a stream whose last field is "retry". A node sends that when the stream has reached its maximum age.
+type agedError struct {
+	// id is the field of that name in the same block, or empty.
+	id string
+}
+
+// Error implements error.
+func (agedError) Error() string { return "the node has ended the stream because of its age" }
+
+// Unwrap returns io.EOF.
+func (agedError) Unwrap() error { return io.EOF }
 
 // readFrames yields the events that have data, as the standard requires, and ends like readEvents.
 // It skips comments and other fields.
@@ -360,11 +382,13 @@ func readFrames(r io.Reader) iter.Seq2[frame, error] {
 	return func(yield func(frame, error) bool) {
 		lines := bufio.NewReader(r)
 		var next frame
+		var id []byte // of the current block
+		var end agedError
 		for aged := false; ; {
 			line, err := readLine(lines, maxResponseBytes-len(next.data))
 			switch {
 			case err == io.EOF && aged:
-				yield(frame{}, errAged)
+				yield(frame{}, end)
 				return
 			case err != nil:
 				yield(frame{}, err)
@@ -375,6 +399,10 @@ func readFrames(r io.Reader) iter.Seq2[frame, error] {
 				switch value = bytes.TrimPrefix(value, []byte(" ")); string(field) {
 				case "event":
 					next.name = string(value)
+				case "id":
+					id = append(id[:0], value...)
+				case "retry":
+					end.id = string(id)
 				case "time":
 					next.time = string(value)
 				case "data":
@@ -384,7 +412,7 @@ func readFrames(r io.Reader) iter.Seq2[frame, error] {
 			case len(next.data) > 0 && !yield(next, nil):
 				return
 			}
-			next = frame{}
+			next, id = frame{}, id[:0]
 		}
 	}
 }

@@ -72,7 +72,7 @@ describe('live.js', { concurrency: true, timeout: 120_000 }, () => {
   it('keeps unchanged parts through patches and a reconnection', async (t) => {
     const { feed, request, change, state } = await start(t, { headers: async () => ({ Authorization: 'Bearer x' }) });
     const stream = (await request()).open(1, '{"list":[{"k":1,"v":[1]},{"k":2,"v":[2]}],"other":{"__proto__":{"a":1}}}');
-    assert.equal(stream.url, '/live?own=a%20b&delta=true');
+    assert.equal(stream.url, '/live?own=a%20b&delta=true&gstate-resume=true');
     assert.equal(stream.headers.authorization, 'Bearer x');
     const [first] = await change();
     assert.equal(first.other.a, undefined);
@@ -90,6 +90,23 @@ describe('live.js', { concurrency: true, timeout: 120_000 }, () => {
     (await request()).open(5, JSON.stringify(third));
     while (feed.revision < 5) await new Promise(setImmediate);
     assert.equal(feed.views, third);
+  });
+
+  it('returns the hash of its views after an aged stream, unless it has discarded them', async (t) => {
+    const { feed, request, change } = await start(t);
+    const age = (stream, revision) => stream.response.end(`${progress(revision)}id: ${revision}-cluster~7~hash\nretry: 100\n\n`);
+    age((await request()).open(1, '{"a":[1]}'), 2);
+    const [first] = await change();
+    const second = await request();
+    assert.equal(second.parameter('since'), '2-cluster~7~hash');
+    second.response.writeHead(200, { 'Content-Type': 'text/event-stream' });
+    second.send('id: 3\ndata: {"revision":3,"patch":[],"exists":true,"synced":true}\n\n');
+    age(second, 4);
+    const third = await request();
+    assert.ok(feed.views === first && feed.revision === 4);
+    third.refuse(401);
+    assert.deepEqual(await change(), [{}, 0]);
+    assert.equal((await request()).parameter('since'), '4-cluster~7');
   });
 
   it('reads events that arrive byte by byte', async (t) => {

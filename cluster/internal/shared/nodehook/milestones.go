@@ -16,6 +16,8 @@ type Milestones struct {
 	mu sync.Mutex
 	// pending is sorted.
 	pending []uint64
+	// finished reports that Finish has been called.
+	finished bool
 }
 
 // NewMilestones returns an empty set.
@@ -30,22 +32,34 @@ func (m *Milestones) Add(revision uint64) bool {
 		return found
 	}
 	m.pending = slices.Insert(m.pending, at, revision)
+	m.signal()
+	return true
+}
+
+// Finish makes a progress event due from now on, for a consumer that wants to stop after one. Pass does not undo it.
+func (m *Milestones) Finish() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.finished = true
+	m.signal()
+}
+
+func (m *Milestones) signal() {
 	select {
 	case m.added <- struct{}{}:
 	default:
 	}
-	return true
 }
 
-// Next returns the lowest revision if there is any, and a channel that receives a value after Add.
+// Next returns the lowest revision if there is any, and a channel that receives a value after Add or Finish.
 func (m *Milestones) Next() (revision uint64, pending bool, added <-chan struct{}) {
 	if m == nil {
 		return 0, false, nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.pending) == 0 {
-		return 0, false, m.added
+	if m.finished || len(m.pending) == 0 {
+		return 0, m.finished, m.added
 	}
 	return m.pending[0], true, m.added
 }
