@@ -2,7 +2,6 @@ package logfile
 
 import (
 	"path/filepath"
-	"reflect"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -18,7 +17,7 @@ func TestLogIsFlushedWithEachWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	if reflect.ValueOf(store.(*mappedStore).inner).Elem().FieldByName("conn").Elem().FieldByName("NoSync").Bool() {
+	if store.(*mappedStore).inner.(*boltStore).db.NoSync {
 		t.Error("the log and the stable state are not flushed")
 	}
 }
