@@ -142,19 +142,19 @@ func codeOf(err error) Code {
 type Answer struct {
 	// Code is the outcome.
 	Code Code
-	// Revision is the tree's revision after the command. If the command changed the
-	// tree, this is the revision of that change.
-	Revision uint64
+	// Else reports that a condition failed and the [Transaction].Else branch was taken.
+	// At identifies that condition, unless the else branch failed too.
+	Else bool
 	// At is the 1-based position of the condition or operation that failed, counting
 	// the conditions first and then the operations of the branch taken. It is 0 if no
 	// single one failed.
 	At uint32
+	// Revision is the tree's revision after the command. If the command changed the
+	// tree, this is the revision of that change.
+	Revision uint64
 	// Detail is the new session's ID for [KindOpenSession], or the newest revision at
 	// the path of a failed condition. Otherwise it is 0.
 	Detail uint64
-	// Else reports that a condition failed and the [Transaction].Else branch was taken.
-	// At identifies that condition, unless the else branch failed too.
-	Else bool
 	// Results holds the result of each operation in the branch taken, by position: the
 	// new number for OpAdd, OpMin and OpMax, the index for OpAppend, the key for
 	// OpCreate, and null otherwise. Trailing nulls are omitted. If a quota or setting

@@ -78,16 +78,16 @@ func (b *batch) commands(log *raft.Log) ([]Answer, error) {
 		return nil, err
 	}
 	encoded := entry.commands
-	for i, data := range encoded {
+	for i, data := range encoded.all() {
 		if err := b.check(data); errors.Is(err, tree.ErrVersion) || errors.Is(err, ErrDiverged) {
 			return nil, fmt.Errorf("command %d: %w", i+1, err)
 		}
 	}
-	b.draft.reserve(len(encoded))
+	b.draft.reserve(encoded.count)
 	b.term = log.Term
 	b.draft.proposed, b.draft.time = entry.time, cmp.Or(b.draft.time, entry.time)
-	answers := make([]Answer, len(encoded))
-	for i, data := range encoded {
+	answers := make([]Answer, encoded.count)
+	for i, data := range encoded.all() {
 		b.draft.author = entry.nextAuthor()
 		answers[i] = b.command(data, log.Index)
 	}

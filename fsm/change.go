@@ -20,6 +20,13 @@ type Change struct {
 	// Writes lists the operations that modified the tree, in order. A union or
 	// difference appears as a [tree.Edit.Splice].
 	Writes []tree.Write
+	Stamp
+	// effects is nil if they are empty, as for most changes. It is immutable.
+	effects *Effects
+}
+
+// Effects describes what a [Change] has done to lifetimes and recipes.
+type Effects struct {
 	// Expelled lists the items that were removed automatically, because a lease expired
 	// or an owner went away.
 	Expelled []Expelled
@@ -36,9 +43,29 @@ type Change struct {
 	// Recipes lists the recipes whose items the change has removed, and the sequences that it has overwritten.
 	// A restore lists all recipes that existed before it.
 	Recipes []Declaration
-	Stamp
 	// deferred is nil if Temporary and Bound are complete.
 	deferred *deferredPaths
+}
+
+// count returns the total length of the lists, without what is deferred.
+func (e Effects) count() int {
+	return len(e.Expelled) + len(e.Temporary) + len(e.Bound) + len(e.Leased) + len(e.Recipes)
+}
+
+// Effects returns what the change has done to lifetimes and recipes. The caller must not modify the lists.
+func (c Change) Effects() Effects {
+	if c.effects == nil {
+		return Effects{}
+	}
+	return *c.effects
+}
+
+// SetEffects replaces the effects of c, and leaves those of its copies alone.
+func (c *Change) SetEffects(e Effects) {
+	c.effects = nil
+	if e.count() > 0 || e.deferred != nil {
+		c.effects = new(e)
+	}
 }
 
 // Incomplete reports an opaque change that cannot be undone either, because only the paths of some writes were
@@ -47,29 +74,34 @@ func (c Change) Incomplete() bool {
 	return c.Opaque && slices.ContainsFunc(c.Writes, tree.Write.Omitted)
 }
 
-// AllTemporary returns c.Temporary together with the paths that [Machine.DeferTemporary] has left out. The first
+// AllTemporary returns [Effects].Temporary together with the paths that [Machine.DeferTemporary] has left out. The first
 // call takes time proportional to their number. It is safe for concurrent use.
 func (c Change) AllTemporary() []tree.Path {
-	if c.deferred == nil {
-		return c.Temporary
+	e := c.Effects()
+	if e.deferred == nil {
+		return e.Temporary
 	}
-	return c.deferred.list().temporary
+	return e.deferred.list().temporary
 }
 
-// AllBound is like [Change.AllTemporary], for c.Bound.
+// AllBound is like [Change.AllTemporary], for [Effects].Bound.
 func (c Change) AllBound() []tree.Path {
-	if c.deferred == nil {
-		return c.Bound
+	e := c.Effects()
+	if e.deferred == nil {
+		return e.Bound
 	}
-	return c.deferred.list().bound
+	return e.deferred.list().bound
 }
 
 // Bytes estimates the memory retained by keeping c together with a tree from before
 // it.
 func (c Change) Bytes() int {
-	bytes := (len(c.Expelled) + len(c.Temporary) + len(c.Bound) + len(c.Leased) + len(c.Recipes)) * expelledBytes
-	if c.deferred != nil {
-		bytes += c.deferred.most * expelledBytes
+	bytes := 0
+	if c.effects != nil {
+		bytes = c.effects.count() * expelledBytes
+		if c.effects.deferred != nil {
+			bytes += c.effects.deferred.most * expelledBytes
+		}
 	}
 	for _, write := range c.Writes {
 		bytes += write.Bytes()
@@ -148,7 +180,7 @@ func reasonOf(operations int) Reason {
 
 // changeEnd has the lengths of the journal and of Draft.expelled at the end of a change. Both may move
 // until the draft is published, so a Change gets its parts of them only then.
-type changeEnd struct{ writes, expelled int }
+type changeEnd struct{ writes, expelled uint32 }
 
 // reserve preallocates for the changes of the given number of commands.
 func (d *Draft) reserve(commands int) {
@@ -195,7 +227,7 @@ func (d *Draft) journalOverflowed() bool {
 func (d *Draft) omittedWrites() bool {
 	writes := d.edit.Journal()
 	if n := len(d.ends); n > 0 {
-		writes = writes[min(d.ends[n-1].writes, len(writes)):]
+		writes = writes[min(int(d.ends[n-1].writes), len(writes)):]
 	}
 	return slices.ContainsFunc(writes, tree.Write.Omitted)
 }
@@ -213,11 +245,10 @@ func (d *Draft) noteChange(revision uint64, temporary temporaryList, leased []tr
 		d.changes, d.ends, d.expelled = nil, nil, nil
 		return
 	}
-	d.changes = append(d.changes, Change{
-		Revision: revision, Reasons: d.reasons, Opaque: opaque, Stamp: stamp,
-		Temporary: temporary.temporary, Bound: temporary.bound, deferred: temporary.deferred, Leased: leased, Recipes: recipes,
-	})
-	d.ends = append(d.ends, changeEnd{len(d.edit.Journal()), len(d.expelled)})
+	change := Change{Revision: revision, Reasons: d.reasons, Opaque: opaque, Stamp: stamp}
+	change.SetEffects(Effects{Temporary: temporary.temporary, Bound: temporary.bound, deferred: temporary.deferred, Leased: leased, Recipes: recipes})
+	d.changes = append(d.changes, change)
+	d.ends = append(d.ends, changeEnd{uint32(len(d.edit.Journal())), uint32(len(d.expelled))})
 }
 
 // listChanges returns the changes committed since the draft was created, including opaque ones, or nil
@@ -233,7 +264,12 @@ func (d *Draft) listChanges() []Change {
 	}
 	journal, begin := d.edit.Journal(), changeEnd{}
 	for i, end := range d.ends {
-		changes[i].Writes, changes[i].Expelled = journal[begin.writes:end.writes], d.expelled[begin.expelled:end.expelled]
+		changes[i].Writes = journal[begin.writes:end.writes]
+		if begin.expelled < end.expelled {
+			effects := changes[i].Effects()
+			effects.Expelled = d.expelled[begin.expelled:end.expelled]
+			changes[i].SetEffects(effects)
+		}
 		begin = end
 	}
 	return changes

@@ -341,7 +341,7 @@ func (d *Draft) findStale(stale []tree.Path, at tree.Path, node, item tree.Item,
 	return stale
 }
 
-// noteLost tracks the declarations at or below the location at for [Change].Recipes.
+// noteLost tracks the declarations at or below the location at for [Effects].Recipes.
 func (d *Draft) noteLost(at tree.Path) {
 	if d.journalLimit == 0 {
 		return
@@ -362,7 +362,7 @@ func (d *Draft) noteLost(at tree.Path) {
 	d.removed.manyRecipes = append(d.removed.manyRecipes, leaves(kind, node, path, nil))
 }
 
-// lostRecipes returns [Change].Recipes for the current change.
+// lostRecipes returns [Effects].Recipes for the current change.
 func (d *Draft) lostRecipes() []Declaration {
 	recipes := d.removed.recipes
 	for _, many := range d.removed.manyRecipes {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"iter"
 	"slices"
 
 	"example.com/gstate/tree"
@@ -79,7 +80,7 @@ type authorRun struct {
 type decodedEntry struct {
 	time     int64
 	authors  []authorRun
-	commands [][]byte
+	commands commandList
 }
 
 // nextAuthor returns the author of the next command.
@@ -97,7 +98,7 @@ func (e *decodedEntry) nextAuthor() string {
 // memory with entry. The error wraps [tree.ErrCorrupt] or [tree.ErrVersion].
 func DecodeEntry(entry []byte) ([][]byte, error) {
 	decoded, err := decodeEntry(entry, KnownLevel)
-	return decoded.commands, err
+	return decoded.commands.collect(), err
 }
 
 // decodeEntry is like DecodeEntry, for a replica that supports the given level.
@@ -118,7 +119,7 @@ func decodeEntry(entry []byte, known Level) (e decodedEntry, err error) {
 			return authorRun{d.uvarint(), string(d.bytes(uint64(min(d.byte(), MaxAuthorBytes))))}
 		})
 	}
-	e.commands, err = DecodeList(d.rest) // after an error, nothing is left
+	e.commands, err = parseList(d.rest) // after an error, nothing is left
 	return e, err
 }
 
@@ -140,10 +141,49 @@ func AppendList(dst []byte, commands [][]byte) []byte {
 // DecodeList decodes a list written by [AppendList]. The commands share memory with
 // data. The error wraps [tree.ErrCorrupt].
 func DecodeList(data []byte) ([][]byte, error) {
+	list, err := parseList(data)
+	return list.collect(), err
+}
+
+// commandList is a valid list from AppendList, which can be read without allocating.
+type commandList struct {
+	count int
+	// encoded has the length-prefixed commands.
+	encoded []byte
+}
+
+// parseList is like DecodeList. After an error, the list is empty.
+func parseList(data []byte) (commandList, error) {
 	d := decoder{rest: data}
-	commands := decodeList(&d, unlimited, func(d *decoder) []byte { return d.bytes(d.uvarint()) })
-	if err := d.end(); err != nil {
-		return nil, fmt.Errorf("list of commands: %w", err)
+	count := d.uvarint()
+	list := commandList{encoded: d.rest}
+	for ; uint64(list.count) < count && d.err == nil; list.count++ {
+		d.bytes(d.uvarint())
 	}
-	return commands, nil
+	err := d.end()
+	if err != nil {
+		return commandList{}, fmt.Errorf("list of commands: %w", err)
+	}
+	return list, nil
+}
+
+// all returns an iterator over the commands and their positions.
+func (l commandList) all() iter.Seq2[int, []byte] {
+	return func(yield func(int, []byte) bool) {
+		d := decoder{rest: l.encoded}
+		for i := range l.count {
+			if !yield(i, d.bytes(d.uvarint())) {
+				return
+			}
+		}
+	}
+}
+
+// collect returns the commands, or nil if there are none.
+func (l commandList) collect() [][]byte {
+	commands := slices.Grow([][]byte(nil), l.count)
+	for _, command := range l.all() {
+		commands = append(commands, command)
+	}
+	return commands
 }

@@ -105,7 +105,7 @@ func observable(s State) []string {
 // unreverted returns the outermost paths that a revert of the last command would not bring back.
 func unreverted(s State) (paths []tree.Path) {
 	for _, change := range s.Changes {
-		paths = append(paths, change.Temporary...)
+		paths = append(paths, change.Effects().Temporary...)
 	}
 	return outermost(paths)
 }

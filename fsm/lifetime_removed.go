@@ -41,7 +41,7 @@ type removedItems struct {
 	// OpPersist, after which a temporary item only looks permanent.
 	leased   []lifetime
 	persists bool
-	// recipes and manyRecipes together make Change.Recipes.
+	// recipes and manyRecipes together make Effects.Recipes.
 	recipes     []Declaration
 	manyRecipes []iter.Seq[Declaration]
 	// touched lists the live recipes that may have lost their last entry.

@@ -50,8 +50,8 @@ func TestOverwrittenSequenceIsListedBesideLeases(t *testing.T) {
 	d, ids := newDriver(t, KnownLevel), Declaration{tree.Path{"ids"}, "ids", ClassSequence}
 	d.fill(tree.Path{"sessions"}, 1, day())
 	d.must(write(OpAdd, tree.IntValue(5), "ids"), Declare{Declaration: ids}.Operation())
-	if d.must(write(OpPut, tree.IntValue(1), "ids")); len(d.State().Changes[0].Recipes) != 1 {
-		t.Errorf("the change lists %v, want the sequence", d.State().Changes[0].Recipes)
+	if d.must(write(OpPut, tree.IntValue(1), "ids")); len(d.State().Changes[0].Effects().Recipes) != 1 {
+		t.Errorf("the change lists %v, want the sequence", d.State().Changes[0].Effects().Recipes)
 	}
 }
 
@@ -216,7 +216,7 @@ func TestDeferredTemporaryEqualsImmediate(t *testing.T) {
 		return d.State().Changes[0]
 	}
 	got, want := change(true), change(false)
-	if len(got.Temporary) >= len(want.Temporary) || !slices.EqualFunc(got.AllTemporary(), want.Temporary, tree.Path.Equal) {
-		t.Errorf("got %d paths at once and %d in all, want %d in all", len(got.Temporary), len(got.AllTemporary()), len(want.Temporary))
+	if len(got.Effects().Temporary) >= len(want.Effects().Temporary) || !slices.EqualFunc(got.AllTemporary(), want.Effects().Temporary, tree.Path.Equal) {
+		t.Errorf("got %d paths at once and %d in all, want %d in all", len(got.Effects().Temporary), len(got.AllTemporary()), len(want.Effects().Temporary))
 	}
 }

@@ -142,7 +142,7 @@ func TestQuotaBeyondMaxQuotasIsRejected(t *testing.T) {
 // may exceed a quota.
 func hasAutoRemoval(changes []Change) bool {
 	for _, change := range changes {
-		if len(change.Expelled) > 0 {
+		if len(change.Effects().Expelled) > 0 {
 			return true
 		}
 	}

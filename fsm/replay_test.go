@@ -87,7 +87,7 @@ func TestPlansReachEveryOutcome(t *testing.T) {
 		machine := New(nil)
 		responses := machine.ApplyBatch(planLogs(t, randomPlan(seed, 3000), everything))
 		for _, change := range machine.State().Changes {
-			for _, expelled := range change.Expelled {
+			for _, expelled := range change.Effects().Expelled {
 				removed[expelled.Reason]++
 			}
 		}

@@ -23,7 +23,7 @@ import (
 // Unlike a restore, a revert never decides in favor of the data, because it can be repeated after the item
 // is gone, or for the item's siblings.
 
-// RevertTarget is the result of a revert that keeps the temporary items; see [Change].Temporary.
+// RevertTarget is the result of a revert that keeps the temporary items; see [Effects].Temporary.
 type RevertTarget struct {
 	// Tree has the item as the revert leaves it.
 	Tree *tree.Tree

@@ -156,9 +156,9 @@ func TestRevertCommandHasTheEffectOfItsOperations(t *testing.T) {
 		if err := edit.Undo(encoded, change.Revision); err != nil || !change.Opaque || !edit.Tree().Root().Value().Equal(before.Tree.Root().Value()) {
 			t.Fatalf("seed %d: undone to %v with error %v", seed, edit.Tree().Root().Value(), err)
 		}
-		for _, temporary := range plain.published.Changes[0].Temporary {
-			if !slices.ContainsFunc(change.Temporary, func(p tree.Path) bool { return slices.Equal(p, temporary) }) {
-				t.Fatalf("seed %d: the removed temporary items %v lack %v", seed, change.Temporary, temporary)
+		for _, temporary := range plain.published.Changes[0].Effects().Temporary {
+			if !slices.ContainsFunc(change.Effects().Temporary, func(p tree.Path) bool { return slices.Equal(p, temporary) }) {
+				t.Fatalf("seed %d: the removed temporary items %v lack %v", seed, change.Effects().Temporary, temporary)
 			}
 		}
 	}

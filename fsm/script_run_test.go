@@ -232,7 +232,7 @@ func (r *scriptRun) describeLeases() string {
 func (r *scriptRun) describeExpelled() string {
 	var lines []string
 	for _, change := range r.machine.State().Changes {
-		for _, removed := range change.Expelled {
+		for _, removed := range change.Effects().Expelled {
 			lines = append(lines, fmt.Sprintf("%v at revision %d: %v", removed.Path, removed.Revision, removed.Reason))
 		}
 	}

@@ -100,7 +100,7 @@ func (d *Draft) listFor(records, record tree.Item) *[]lifetime {
 	return nil
 }
 
-// removedPaths is [Change].Temporary and Bound.
+// removedPaths is [Effects].Temporary and Bound.
 type removedPaths struct{ temporary, bound []tree.Path }
 
 // temporaryList is the paths that a change lists at once, and the complete lists if the machine has deferred a part.
@@ -192,7 +192,7 @@ func (d *Draft) noteLeased(o *Operation) {
 	}
 }
 
-// newlyLeased returns [Change].Leased for the current change.
+// newlyLeased returns [Effects].Leased for the current change.
 func (d *Draft) newlyLeased() (paths []tree.Path) {
 	for _, item := range d.removed.leased {
 		if now, _ := d.edit.Get(item.path); d.alive(item) && now.Newest() > d.edit.Revision() {

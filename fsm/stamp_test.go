@@ -104,7 +104,7 @@ func TestChangesListTheTemporaryItemsThatTheyRemove(t *testing.T) {
 			operations = append(operations, Operation{Kind: OpPut, Path: under(fmt.Sprint(i))})
 		}
 		s.apply(2, s.command("", operations...), s.command("", Operation{Kind: OpRemove, Path: tree.Path{"a"}}))
-		got := s.published.Changes[1].Temporary
+		got := s.published.Changes[1].Effects().Temporary
 		if slices.SortFunc(got, slices.Compare); fmt.Sprint(slices.CompactFunc(got, slices.Equal)) != "[a.ephemeral a.leased dependent]" {
 			t.Errorf("with %d other items: %v", others, got)
 		}

@@ -47,7 +47,7 @@ type batch struct {
 	before, after *fsm.State
 	// known is the queue that was found last.
 	known tree.Path
-	// emptied has the text of the paths in fsm.Change.Temporary, once it is needed.
+	// emptied has the text of the paths in fsm.Effects.Temporary, once it is needed.
 	emptied map[string]bool
 }
 
@@ -82,7 +82,7 @@ func (b *batch) isQueue(path tree.Path) bool {
 	if b.emptied == nil {
 		b.emptied = map[string]bool{}
 		for _, change := range b.after.Changes {
-			for _, removed := range change.Temporary {
+			for _, removed := range change.Effects().Temporary {
 				b.emptied[removed.String()] = true
 			}
 		}

@@ -56,8 +56,41 @@ func (h *history) limit() int { return cmp.Or(h.maxBytes, HistoryBytes) }
 // Segment is a run of consecutive changes, with the trees before and after them. A large revert may skip revisions.
 type Segment struct {
 	Before, After *tree.Tree
-	Changes       []fsm.Change
-	bytes         int
+	// batches has the changes of each published state, so that a merge copies no change. None is empty.
+	batches        [][]fsm.Change
+	changes, bytes int
+}
+
+// Len returns the number of changes, which is at least 1.
+func (s Segment) Len() int { return s.changes }
+
+// Changes returns an iterator over the changes in order. The caller must not modify them.
+func (s Segment) Changes() iter.Seq[*fsm.Change] {
+	return func(yield func(*fsm.Change) bool) {
+		for _, batch := range s.batches {
+			for i := range batch {
+				if !yield(&batch[i]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Last returns the change that leads to s.After. It is the last pointer that Changes yields.
+func (s Segment) Last() *fsm.Change {
+	batch := s.batches[len(s.batches)-1]
+	return &batch[len(batch)-1]
+}
+
+// HasOpaque reports whether one of the changes is opaque.
+func (s Segment) HasOpaque() bool {
+	for change := range s.Changes() {
+		if change.Opaque {
+			return true
+		}
+	}
+	return false
 }
 
 // Bytes estimates the memory that the segment retains.
@@ -72,8 +105,6 @@ func replayable(state fsm.State) []fsm.Change {
 }
 
 func isRestore(change fsm.Change) bool { return change.Reasons.Has(fsm.ReasonRestore) }
-
-func isOpaque(change fsm.Change) bool { return change.Opaque }
 
 // memoryOf estimates the memory that the changes of a state retain, together with the tree before them.
 func memoryOf(before *tree.Tree, state fsm.State) (bytes int) {
@@ -110,14 +141,14 @@ func (h *history) add(state fsm.State, bytes int) {
 			h.barrier, h.lost = state.Tree.Revision(), state.Tree.Revision()
 		}
 	case len(changes) > 0:
-		h.segments = append(h.segments, Segment{h.tree, state.Tree, changes, bytes})
+		h.segments = append(h.segments, Segment{h.tree, state.Tree, [][]fsm.Change{changes}, len(changes), bytes})
 		h.changes += len(changes)
 		h.bytes, h.tree = h.bytes+bytes, state.Tree
 		for h.shouldMerge() {
 			h.merge()
 		}
 		h.shrink()
-	case state.Preparation != nil && h.bytes > 2*h.limit() && slices.ContainsFunc(h.segments[len(h.segments)-1].Changes, isOpaque):
+	case state.Preparation != nil && h.bytes > 2*h.limit() && h.segments[len(h.segments)-1].HasOpaque():
 		// The budget has no room for what one large revert has replaced beside what the next one builds.
 		h.segments, h.released, h.changes, h.bytes, h.merged = nil, nil, 0, 0, 0
 	}
@@ -138,25 +169,9 @@ func (h *history) merge() {
 		return
 	}
 	before, old := &h.segments[i-1], h.segments[i]
-	if len(before.Changes)+len(old.Changes) > cap(before.Changes) {
-		before.Changes = slices.Grow(before.Changes, h.pendingMerges())
-	}
-	before.Changes = append(before.Changes, old.Changes...) // safe: readers hold shorter slices
-	before.After, before.bytes = old.After, before.bytes+old.bytes
+	before.batches = append(before.batches, old.batches...) // safe: readers hold shorter slices
+	before.After, before.changes, before.bytes = old.After, before.changes+old.changes, before.bytes+old.bytes
 	h.segments = slices.Delete(h.segments, i, i+1)
-}
-
-// pendingMerges returns how many of the recent changes the last merged segment will receive. On a
-// busy node that fills the segment, so that it is allocated only once.
-func (h *history) pendingMerges() (changes int) {
-	last, bytes := h.segments[h.merged-1], 0
-	for _, s := range h.segments[h.merged:] {
-		if h.full(len(last.Changes)+changes, last.bytes+bytes) {
-			break
-		}
-		changes, bytes = changes+len(s.Changes), bytes+s.bytes
-	}
-	return changes
 }
 
 // full reports whether a segment of the given size takes no more changes.
@@ -179,10 +194,10 @@ func (h *history) shrink() {
 	}
 	surplus := 0
 	for _, s := range h.segments[:len(h.segments)-1] {
-		if h.needs(len(s.Changes), s.bytes) {
+		if h.needs(s.changes, s.bytes) {
 			break
 		}
-		h.changes, h.bytes = h.changes-len(s.Changes), h.bytes-s.bytes
+		h.changes, h.bytes = h.changes-s.changes, h.bytes-s.bytes
 		surplus++
 	}
 	h.dropSegments(surplus)
@@ -223,8 +238,8 @@ func (h *history) oldest() *tree.Tree {
 func ChangesUpTo(segments []Segment, revision uint64) iter.Seq[fsm.Change] {
 	return func(yield func(fsm.Change) bool) {
 		for _, s := range segments {
-			for _, change := range s.Changes {
-				if change.Revision > revision || !yield(change) {
+			for change := range s.Changes() {
+				if change.Revision > revision || !yield(*change) {
 					return
 				}
 			}

@@ -146,7 +146,7 @@ func TestHistorySegmentsAreImmutableOnceRead(t *testing.T) {
 		if s.Before.Revision() != want-1 {
 			t.Errorf("a tree of revision %d precedes change %d", s.Before.Revision(), want)
 		}
-		for _, change := range s.Changes {
+		for change := range s.Changes() {
 			if change.Revision != want {
 				t.Fatalf("change %d is %d", want, change.Revision)
 			}
@@ -180,7 +180,7 @@ func TestWatcherReplayIsBounded(t *testing.T) {
 		}
 		before := h.tree.Revision()
 		h.add(fsm.State{Settings: tree.New(), Tree: edit.Tree(), Changes: changes}, batch*changeBytes)
-		if segments, _ := h.since(before); len(segments) != 1 || len(segments[0].Changes) != batch {
+		if segments, _ := h.since(before); len(segments) != 1 || segments[0].Len() != batch {
 			t.Fatalf("after revision %d: %d segments", before, len(segments))
 		}
 		since := before - min(before, random.Uint64N(historyChanges-segmentChanges-8))
@@ -214,27 +214,33 @@ func TestHistoryOfLargeBatchesKeepsFewTrees(t *testing.T) {
 	}
 }
 
-func TestBusyHistoryAllocatesEachMergedSegmentOnce(t *testing.T) {
-	const batch, segments = 32, 4
+func TestMergeCopiesNoChange(t *testing.T) {
+	const batch = 32
 	var h history
-	edit, arrays := tree.New().Edit(), make(map[*fsm.Change]bool)
+	edit, published := tree.New().Edit(), make(map[*fsm.Change]bool)
 	h.add(fsm.State{Tree: edit.Tree()}, 0)
-	for value := int64(0); h.merged <= segments; {
-		for range batch {
+	for value := int64(0); h.merged <= 2; {
+		changes := make([]fsm.Change, batch)
+		for i := range changes {
 			value++
-			if err := edit.Set(tree.Path{"n"}, tree.IntValue(value)); err != nil {
+			err := edit.Set(tree.Path{"n"}, tree.IntValue(value))
+			if err != nil {
 				t.Fatal(err)
 			}
-			edit.Commit()
+			changes[i].Revision, _ = edit.Commit()
+			published[&changes[i]] = true
 		}
-		h.add(fsm.State{Tree: edit.Tree(), Changes: make([]fsm.Change, batch)}, batch*changeBytes)
-		for _, s := range h.segments {
-			if len(s.Changes) > batch {
-				arrays[&s.Changes[0]] = true
+		h.add(fsm.State{Tree: edit.Tree(), Changes: changes}, batch*changeBytes)
+	}
+	for _, s := range h.segments {
+		count := 0
+		for change := range s.Changes() {
+			if published[change] {
+				count++
 			}
 		}
-	}
-	if len(arrays) != segments {
-		t.Errorf("%d merged segments took %d allocations", segments, len(arrays))
+		if count != s.Len() || s.Last().Revision != s.After.Revision() {
+			t.Errorf("the segment up to revision %d shares %d of %d changes, and its last is %d", s.After.Revision(), count, s.Len(), s.Last().Revision)
+		}
 	}
 }

@@ -152,7 +152,7 @@ func (h *history) release(revision uint64) {
 			h.released = append(h.released, extent{after: s.Before.Revision()})
 		}
 		last := &h.released[len(h.released)-1]
-		last.changes, last.bytes = last.changes+len(s.Changes), last.bytes+s.bytes
+		last.changes, last.bytes = last.changes+s.changes, last.bytes+s.bytes
 		count++
 	}
 	h.dropSegments(count)
@@ -168,7 +168,7 @@ func (h *history) unfinished() *extent {
 
 // sizeOfMerged returns the size of the merged segment at position i, including a part that has been released.
 func (h *history) sizeOfMerged(i int) (changes, bytes int) {
-	changes, bytes = len(h.segments[i].Changes), h.segments[i].bytes
+	changes, bytes = h.segments[i].changes, h.segments[i].bytes
 	if part := h.unfinished(); i == 0 && part != nil {
 		return changes + part.changes, bytes + part.bytes
 	}

@@ -17,9 +17,9 @@ func (s *Session) ChangeAt(ctx context.Context, revision uint64) (fsm.Change, er
 		return fsm.Change{}, err
 	}
 	if _, recent, _ := s.Applied.Since(revision - 1); len(recent) > 0 {
-		for _, change := range recent[0].Changes {
+		for change := range recent[0].Changes() {
 			if change.Revision == revision {
-				return change, nil
+				return *change, nil
 			}
 		}
 	}

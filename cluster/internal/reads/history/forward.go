@@ -73,9 +73,9 @@ func (d *Draft) recentChanges(segments []applied.Segment, after, upTo uint64, yi
 		if reached = segment.After.Revision(); d.canSkip(segment) {
 			continue
 		}
-		for i, change := range segment.Changes {
-			next := Change{Change: change}
-			if i == len(segment.Changes)-1 {
+		for change := range segment.Changes() {
+			next := Change{Change: *change}
+			if change == segment.Last() {
 				next.After = segment.After
 			}
 			if change.Revision > upTo || change.Revision > after && !yield(next, nil) {
@@ -89,8 +89,7 @@ func (d *Draft) recentChanges(segments []applied.Segment, after, upTo uint64, yi
 // canSkip reports whether the revisions of the items within the scope prove that a segment has not changed them, if
 // that saves time. An opaque change may have built its items earlier.
 func (d *Draft) canSkip(segment applied.Segment) bool {
-	return len(segment.Changes) > len(d.scope) && d.scope.unchanged(segment.After, segment.Before.Revision()) &&
-		!slices.ContainsFunc(segment.Changes, func(c fsm.Change) bool { return c.Opaque })
+	return segment.Len() > len(d.scope) && d.scope.unchanged(segment.After, segment.Before.Revision()) && !segment.HasOpaque()
 }
 
 // modifiedBy reports whether a change of a page may have modified an item within the scope.

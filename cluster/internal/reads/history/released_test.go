@@ -49,7 +49,7 @@ func (w *twins) put(path tree.Path, text string) {
 	state := w.Machine.State()
 	inflated := state
 	inflated.Changes = slices.Clone(state.Changes)
-	inflated.Changes[0].Leased = ballast
+	inflated.Changes[0].SetEffects(fsm.Effects{Leased: ballast})
 	w.each(func(n *node) {
 		n.store.Add(state)
 		n.Applied.Publish(inflated)

@@ -17,7 +17,8 @@ func TestOnlyALargeWriteWaitsForOneLargeRemoval(t *testing.T) {
 	}{{100_000, false}, {0, false}, {100_000, true}, {0, true}} {
 		s.write(1)
 		state := s.Machine.State()
-		state.Changes = []fsm.Change{{Revision: s.revision(), Temporary: make([]tree.Path, c.removed)}}
+		state.Changes = []fsm.Change{{Revision: s.revision()}}
+		state.Changes[0].SetEffects(fsm.Effects{Temporary: make([]tree.Path, c.removed)})
 		if waits := store.enqueue(state) >= queueBytes; waits != c.waits {
 			t.Errorf("write %d waits: %v", i, waits)
 		}
@@ -39,7 +40,7 @@ func TestDeferredTemporaryItemsAreStored(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if len(change.Temporary) > 0 || stored != n {
-		t.Errorf("%d items are listed at once and %d are stored, want 0 and %d", len(change.Temporary), stored, n)
+	if len(change.Effects().Temporary) > 0 || stored != n {
+		t.Errorf("%d items are listed at once and %d are stored, want 0 and %d", len(change.Effects().Temporary), stored, n)
 	}
 }

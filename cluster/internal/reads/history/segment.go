@@ -184,7 +184,7 @@ func (c *byteCounter) Write(p []byte) (int, error) {
 const (
 	// stampedBit, which is no reason, says that a length byte and a stamp follow the reasons of a change.
 	stampedBit = 1
-	// These marks replace the reason of an automatic removal for a path of fsm.Change.Temporary, Leased, Recipes or Bound.
+	// These marks replace the reason of an automatic removal for a path of fsm.Effects.Temporary, Leased, Recipes or Bound.
 	temporaryMark, leasedMark, recipeMark, boundMark = 0, 255, 254, 253
 )
 
@@ -204,7 +204,8 @@ func appendHead(dst []byte, change fsm.Change) []byte {
 
 // appendRemovals appends all that follows the writes of a change.
 func appendRemovals(dst []byte, change fsm.Change) []byte {
-	for _, gone := range change.Expelled {
+	effects := change.Effects()
+	for _, gone := range effects.Expelled {
 		dst = tree.AppendPath(append(dst, byte(gone.Reason)), gone.Path)
 	}
 	temporary, size := change.AllTemporary(), 0
@@ -221,10 +222,10 @@ func appendRemovals(dst []byte, change fsm.Change) []byte {
 	for _, path := range change.AllBound() {
 		dst = tree.AppendPath(append(dst, boundMark), path)
 	}
-	for _, path := range change.Leased {
+	for _, path := range effects.Leased {
 		dst = tree.AppendPath(append(dst, leasedMark), path)
 	}
-	for _, d := range change.Recipes {
+	for _, d := range effects.Recipes {
 		dst = tree.AppendPath(append(dst, recipeMark), d.Path)
 		dst = append(append(dst, byte(d.Class), byte(len(d.Kind))), d.Kind...)
 	}
@@ -335,21 +336,23 @@ func (c storedChange) describe() (change fsm.Change, writes []tree.EncodedWrite,
 	if err == nil {
 		change, err = c.summary()
 	}
+	var effects fsm.Effects
 	for len(expelled) > 0 && err == nil {
 		var r removal
 		switch r, expelled, err = consumeRemoval(expelled); r.mark {
 		case temporaryMark:
-			change.Temporary = append(change.Temporary, r.Path)
+			effects.Temporary = append(effects.Temporary, r.Path)
 		case boundMark:
-			change.Bound = append(change.Bound, r.Path)
+			effects.Bound = append(effects.Bound, r.Path)
 		case leasedMark:
-			change.Leased = append(change.Leased, r.Path)
+			effects.Leased = append(effects.Leased, r.Path)
 		case recipeMark:
-			change.Recipes = append(change.Recipes, r.Declaration)
+			effects.Recipes = append(effects.Recipes, r.Declaration)
 		default:
-			change.Expelled = append(change.Expelled, fsm.Expelled{Path: r.Path, Revision: c.revision, Reason: fsm.Reason(r.mark)})
+			effects.Expelled = append(effects.Expelled, fsm.Expelled{Path: r.Path, Revision: c.revision, Reason: fsm.Reason(r.mark)})
 		}
 	}
+	change.SetEffects(effects)
 	return change, writes, err
 }
 

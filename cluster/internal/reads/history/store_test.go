@@ -314,7 +314,9 @@ func FuzzSegment(f *testing.F) {
 	_ = edit.Set(tree.Path{"a", "b"}, tree.IntValue(1))
 	_ = edit.Remove(tree.Path{"a"})
 	edit.Tree()
-	seg.add(fsm.Change{Revision: 1, Writes: edit.Journal(), Expelled: []fsm.Expelled{{Path: tree.Path{"a"}}}, Time: 1, Author: "a"})
+	change := fsm.Change{Revision: 1, Writes: edit.Journal(), Time: 1, Author: "a"}
+	change.SetEffects(fsm.Effects{Expelled: []fsm.Expelled{{Path: tree.Path{"a"}}}})
+	seg.add(change)
 	f.Add(seg.body)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		seg, err := decodeSegment(segment{span{last: 1}, body}.encode())

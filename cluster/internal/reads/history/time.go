@@ -49,8 +49,8 @@ func (s *Session) RevisionAt(ctx context.Context, at int64) (uint64, error) {
 func (s *Session) visitSegment(ctx context.Context, search *timeSearch, revision uint64) error {
 	if _, recent, _ := s.Applied.Since(revision - 1); len(recent) > 0 {
 		before := recent[0].Before.Revision()
-		for _, change := range recent[0].Changes {
-			if !search.visit(before, change) {
+		for change := range recent[0].Changes() {
+			if !search.visit(before, *change) {
 				break
 			}
 			before = change.Revision

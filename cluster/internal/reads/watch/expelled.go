@@ -78,7 +78,7 @@ func (r *Registry) distributeExpelled(segments []applied.Segment, old *tree.Tree
 	trees := passTrees{tree: old}
 	var queries []*watchedQuery
 	for _, segment := range segments {
-		for i, change := range segment.Changes {
+		for change := range segment.Changes() {
 			if change.Revision <= old.Revision() {
 				continue
 			}
@@ -88,7 +88,7 @@ func (r *Registry) distributeExpelled(segments []applied.Segment, old *tree.Tree
 				needed := false
 				r.mu.matcher.Concerned(write, func(q *watchedQuery) {
 					needed = needed || q.expelling
-					if q.expelling && len(change.Expelled) > 0 && q.distributed != change.Revision {
+					if q.expelling && len(change.Effects().Expelled) > 0 && q.distributed != change.Revision {
 						q.distributed, queries = change.Revision, append(queries, q)
 					}
 				})
@@ -96,10 +96,10 @@ func (r *Registry) distributeExpelled(segments []applied.Segment, old *tree.Tree
 					trees.writes = append(trees.writes, write)
 				}
 			}
-			if i == len(segment.Changes)-1 {
+			if change == segment.Last() {
 				trees.after = segment.After
 			}
-			for _, gone := range change.Expelled {
+			for _, gone := range change.Effects().Expelled {
 				addExpelled(queries, gone, &trees)
 			}
 		}

@@ -259,9 +259,9 @@ func (r *Registry) update(touched []*watchedQuery, segments []applied.Segment, o
 func (r *Registry) affected(segments []applied.Segment, after uint64) []*watchedQuery {
 	var touched []*watchedQuery
 	for _, segment := range segments {
-		for _, change := range segment.Changes {
+		for change := range segment.Changes() {
 			if change.Revision > after {
-				touched = r.affectedBy(change, touched)
+				touched = r.affectedBy(*change, touched)
 			}
 		}
 	}
@@ -286,7 +286,7 @@ func (q *watchedQuery) touch(change fsm.Change, touched []*watchedQuery) []*watc
 	}
 	q.touched, q.changes = change.Revision, q.changes+1
 	q.reasons |= change.Reasons
-	q.expelling = q.expelling || len(change.Expelled) > 0
+	q.expelling = q.expelling || len(change.Effects().Expelled) > 0
 	return touched
 }
 

@@ -168,7 +168,7 @@ type Step struct {
 	Result *tree.Result
 	// Concerned reports whether the change can affect the result.
 	Concerned bool
-	// Seen has those of Change.Expelled that concern the result.
+	// Seen has those of Effects.Expelled that concern the result.
 	Seen []fsm.Expelled
 }
 
@@ -219,7 +219,7 @@ func (r *Replayer) replay(ctx context.Context, goal Goal, each func(Step) error)
 		}
 		allSeen := true
 		if step.Concerned {
-			step.Seen, allSeen = expelledAt(goal.Query, r.result, change.Expelled)
+			step.Seen, allSeen = expelledAt(goal.Query, r.result, change.Effects().Expelled)
 			step.Seen = slices.DeleteFunc(step.Seen, func(gone fsm.Expelled) bool { return r.span.omits(gone.Path) })
 		}
 		var before, after *tree.Tree

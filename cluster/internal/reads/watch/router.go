@@ -74,7 +74,7 @@ func (r *Registry) routeChanges(segments []applied.Segment, old *tree.Tree, touc
 	before := old
 	for _, segment := range segments {
 		var changes []routedChange
-		changes, routers = r.routedChanges(segment.Changes, old.Revision(), routers)
+		changes, routers = r.routedChanges(segment, old.Revision(), routers)
 		touched = examineSegment(changes, before, segment.After, touched)
 		before = segment.After
 	}
@@ -121,11 +121,10 @@ func (r *Registry) routeUnknown(old *tree.Tree) {
 	}
 }
 
-// routedChanges returns those of the changes after a revision that a router must examine. It appends the routers
+// routedChanges returns those of a segment's changes after a revision that a router must examine. It appends the routers
 // that they may affect to routers, without duplicates.
-func (r *Registry) routedChanges(changes []fsm.Change, after uint64, routers []*router) (routed []routedChange, _ []*router) {
-	for i := range changes {
-		change := &changes[i]
+func (r *Registry) routedChanges(segment applied.Segment, after uint64, routers []*router) (routed []routedChange, _ []*router) {
+	for change := range segment.Changes() {
 		if change.Revision <= after {
 			continue
 		}

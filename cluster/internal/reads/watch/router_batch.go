@@ -26,7 +26,7 @@ func examineBatch(changes []routedChange, before, after *tree.Tree, touched []*w
 	}
 	depth, writers := len(x.path), make(map[string]int, len(changes))
 	for i, change := range changes {
-		if len(change.routers) > 1 || change.routers[0] != x || change.Opaque || len(change.Expelled) > 0 {
+		if len(change.routers) > 1 || change.routers[0] != x || change.Opaque || len(change.Effects().Expelled) > 0 {
 			return touched, false
 		}
 		for _, write := range change.needed {

@@ -27,11 +27,11 @@ type removals struct {
 }
 
 func newRemovals(change routedChange) (r removals) {
-	if len(change.Expelled) == 0 {
+	if len(change.Effects().Expelled) == 0 {
 		return r
 	}
 	trees := &passTrees{tree: change.before, after: change.after}
-	for i, gone := range change.Expelled {
+	for i, gone := range change.Effects().Expelled {
 		r.all = append(r.all, &removal{gone: gone, revision: change.Revision, position: i, trees: trees})
 	}
 	return r

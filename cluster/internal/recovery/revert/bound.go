@@ -17,7 +17,7 @@ import (
 // that went with their owner.
 func boundRemovedBy(step history.Step) []tree.Path {
 	paths := slices.Clip(step.AllBound())
-	for _, e := range step.Expelled {
+	for _, e := range step.Effects().Expelled {
 		if e.Reason == fsm.ReasonKeeper {
 			paths = append(paths, e.Path)
 		}

@@ -136,7 +136,7 @@ func readLifetimes(ctx context.Context, session *history.Session, note func(hist
 	// Rebuilding the tree of each change takes seconds after a large mistake, and most changes have nothing to
 	// report. If the search fails, the walk below finds the same error and names the right revision.
 	reports := func(c fsm.Change) bool {
-		return len(c.Leased)+len(c.AllTemporary())+len(c.AllBound())+len(c.Expelled)+len(c.Recipes) > 0 || c.Time == 0 || c.Reasons.Has(fsm.ReasonRestore)
+		return len(c.Effects().Leased)+len(c.AllTemporary())+len(c.AllBound())+len(c.Effects().Expelled)+len(c.Effects().Recipes) > 0 || c.Time == 0 || c.Reasons.Has(fsm.ReasonRestore)
 	}
 	if found, err := session.Any(ctx, after, last, history.Scope{path}, reports); !found && err == nil {
 		return lifetimes, nil
@@ -145,7 +145,7 @@ func readLifetimes(ctx context.Context, session *history.Session, note func(hist
 	var unknown error
 	err = session.Backward(ctx, after, last, history.Scope{path}, func(step history.Step) bool {
 		note(step)
-		for _, at := range step.Leased {
+		for _, at := range step.Effects().Leased {
 			lifetimes.permanent[at.String()] = true
 			delete(lifetimes.temporary, at.String())
 			delete(lifetimes.bound, at.String())

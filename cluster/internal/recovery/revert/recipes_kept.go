@@ -78,14 +78,14 @@ func (w *recipeWork) isBelow(path tree.Path) bool {
 
 // note records the work that a change has destroyed. Later changes must come first.
 func (w *recipeWork) note(step history.Step) {
-	for _, e := range step.Expelled {
+	for _, e := range step.Effects().Expelled {
 		if isPointer(e.Path) {
 			w.lettersLost = true
 			w.lostPointer.add(e.Path[:len(e.Path)-1])
 		}
 	}
 	var temporary pathSet
-	for _, d := range step.Recipes {
+	for _, d := range step.Effects().Recipes {
 		item, exists := step.Before.Get(d.Path)
 		if !exists || d.Class != fsm.ClassProgress || !w.isBelow(d.Path) {
 			continue

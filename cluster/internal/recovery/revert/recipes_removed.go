@@ -9,7 +9,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// lostRecipes corrects the past of a revert for the recipes in fsm.Change.Recipes, which only the history
+// lostRecipes corrects the past of a revert for the recipes in fsm.Effects.Recipes, which only the history
 // knows. fsm.State.RevertTarget and recipeWork handle the recipes that exist.
 type lostRecipes struct {
 	recipeWork
@@ -37,7 +37,7 @@ func (l *lostRecipes) note(step history.Step) {
 	l.recipeWork.note(step)
 	l.noteRescued(step)
 	written := step.Reasons.Has(fsm.ReasonWrite) || step.Reasons.Has(fsm.ReasonTransaction)
-	for _, d := range step.Recipes {
+	for _, d := range step.Effects().Recipes {
 		item, exists := step.Before.Get(d.Path)
 		if !exists || !d.Path.HasPrefix(l.path) && !l.path.HasPrefix(d.Path) {
 			continue
@@ -63,7 +63,7 @@ func (l *lostRecipes) note(step history.Step) {
 // Such a change lists the path as temporary, although it had no lease.
 func emptiesRecipe(step history.Step, path tree.Path) bool {
 	return (step.Reasons.Has(fsm.ReasonWrite) || step.Reasons.Has(fsm.ReasonTransaction)) &&
-		slices.ContainsFunc(step.Recipes, func(d fsm.Declaration) bool { return d.Class == fsm.ClassProgress && d.Path.Equal(path) }) &&
+		slices.ContainsFunc(step.Effects().Recipes, func(d fsm.Declaration) bool { return d.Class == fsm.ClassProgress && d.Path.Equal(path) }) &&
 		slices.ContainsFunc(step.WrittenPaths(), func(at tree.Path) bool { return len(at) > len(path) && at.HasPrefix(path) })
 }
 

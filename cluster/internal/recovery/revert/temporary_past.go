@@ -25,8 +25,8 @@ type removedItem struct {
 type removals map[string]fsm.Reason
 
 func removalsOf(step history.Step) removals {
-	reasons := make(removals, len(step.Expelled))
-	for _, e := range step.Expelled {
+	reasons := make(removals, len(step.Effects().Expelled))
+	for _, e := range step.Effects().Expelled {
 		reasons[e.Path.String()] = e.Reason
 	}
 	return reasons

@@ -2,7 +2,6 @@ package writes
 
 import (
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -35,12 +34,19 @@ func withStorage(storage *cluster.Storage) func(*cluster.Config) {
 }
 
 func benchmarkWrites(b *testing.B, nodes []*cluster.Node, writers int) {
-	value := strings.Repeat("v", 128)
+	// The inputs are made first, so that B/op is what a write allocates on all nodes. The numbers of
+	// keys and values have no common factor, so each write changes its item.
+	keys, values := make([]string, 10_000), make([]string, 1021)
+	for i := range keys {
+		keys[i] = fmt.Sprintf("key-%d", i*7919%len(keys)) // scattered, as with independent writers
+	}
+	for i := range values {
+		values[i] = fmt.Sprintf("%0128d", i)
+	}
 	b.ReportAllocs()
 	b.ResetTimer()
 	share(b, writers, func(w, i int) error {
-		key := fmt.Sprintf("key-%d", i*7919%10_000) // scattered, as with independent writers
-		_, err := nodes[w%len(nodes)].Set(b.Context(), tree.Path{"bench", key}, value+fmt.Sprint(i))
+		_, err := nodes[w%len(nodes)].Set(b.Context(), tree.Path{"bench", keys[i%len(keys)]}, values[i%len(values)])
 		return err
 	})
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "writes/s")
