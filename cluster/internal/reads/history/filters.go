@@ -1,9 +1,11 @@
 package history
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 
 	"example.com/gstate/cluster/internal/resources/account"
 )
@@ -21,6 +23,8 @@ const (
 type filters struct {
 	// account pays for the filters. It may be nil.
 	account *account.Account
+	// scratch is the working memory of build, of up to maxFilterWords. A call owns it by swapping it for nil.
+	scratch atomic.Pointer[pathFilter]
 
 	mu      sync.Mutex
 	entries []filterEntry // sorted, without overlaps
@@ -76,7 +80,9 @@ func (f *filters) build(seg segment) pathFilter {
 	if !wanted {
 		return nil
 	}
-	return newPathFilter(seg)
+	scratch := cmp.Or(f.scratch.Swap(nil), new(pathFilter))
+	defer f.scratch.Store(scratch)
+	return newPathFilter(seg, scratch)
 }
 
 // add keeps the filter of a file, unless it is nil or there is no room.

@@ -62,7 +62,7 @@ func TestPathFilterMissesNoWrite(t *testing.T) {
 				seg.add(fsm.Change{Revision: seg.last + 1, Writes: edit.Journal()})
 				state = edit.Tree()
 			}
-			filter := newPathFilter(seg)
+			filter := newPathFilter(seg, new(pathFilter))
 			for range 20 {
 				p := path(0)
 				switch affected, may := affects(t, seg, p), filter.mayAffect(p); {

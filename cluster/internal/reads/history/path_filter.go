@@ -32,9 +32,11 @@ const (
 // filterWords returns the largest length that the filter of seg can have.
 func filterWords(seg segment) int { return min(1<<bits.Len(uint(len(seg.body)/64)), maxFilterWords) }
 
-// newPathFilter returns nil if it cannot decode a write.
-func newPathFilter(seg segment) pathFilter {
-	f := make(pathFilter, filterWords(seg))
+// newPathFilter returns nil if it cannot decode a write. It works in *scratch, which it may replace. The result
+// shares no memory with that.
+func newPathFilter(seg segment, scratch *pathFilter) pathFilter {
+	*scratch = append((*scratch)[:0], make(pathFilter, filterWords(seg))...)
+	f := *scratch
 	var writes []tree.EncodedWrite
 	var keys [][]byte
 	for change := range seg.changes() {
