@@ -1,4 +1,4 @@
-// Package heaplimit derives the limits of the Go heap from the memory that a process may use.
+// Package heaplimit derives the limits of the Go heap from the memory that a process may use, and paces its garbage collector.
 package heaplimit
 
 import (

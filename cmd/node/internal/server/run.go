@@ -23,6 +23,7 @@ import (
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/errtext"
+	"example.com/gstate/internal/heaplimit"
 	"example.com/gstate/internal/httpserver"
 	"example.com/gstate/transport"
 )
@@ -66,6 +67,7 @@ func NewRunCommand() *cobra.Command {
 // its input ends.
 func runNode(cmd *cobra.Command, config *runConfig) error {
 	defer config.limitMemory()()
+	defer heaplimit.Pace()()
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
 	if config.untilInputEnds {
