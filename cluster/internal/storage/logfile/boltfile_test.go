@@ -9,20 +9,19 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-func openBoltStore(t testing.TB, path string) *raftboltdb.BoltStore {
+func openBoltStore(t testing.TB, path string) *boltStore {
 	t.Helper()
 	return openPaged(t, path, os.Getpagesize())
 }
 
 // openPaged creates a store with the given page size, to simulate other platforms.
-func openPaged(t testing.TB, path string, pageSize int) *raftboltdb.BoltStore {
+func openPaged(t testing.TB, path string, pageSize int) *boltStore {
 	t.Helper()
 	options := boltOptions(false)
-	options.PageSize = pageSize
-	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options, NoSync: true})
+	options.PageSize, options.NoSync = pageSize, true
+	store, err := newBoltStore(path, options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +30,7 @@ func openPaged(t testing.TB, path string, pageSize int) *raftboltdb.BoltStore {
 }
 
 // storeEntries stores entries first to last in batches. size returns the length of each.
-func storeEntries(t testing.TB, store *raftboltdb.BoltStore, first, last uint64, size func(uint64) int) {
+func storeEntries(t testing.TB, store *boltStore, first, last uint64, size func(uint64) int) {
 	t.Helper()
 	var batch []*raft.Log
 	for i := first; i <= last; i++ {
@@ -47,7 +46,7 @@ func storeEntries(t testing.TB, store *raftboltdb.BoltStore, first, last uint64,
 	}
 }
 
-func storeConf(t testing.TB, store *raftboltdb.BoltStore) {
+func storeConf(t testing.TB, store *boltStore) {
 	t.Helper()
 	for _, key := range []string{"CurrentTerm", "LastVoteTerm", "LastVoteCand"} {
 		if err := store.Set([]byte(key), ChecksummedValue([]byte(key), []byte("value 12"))); err != nil {
@@ -56,7 +55,7 @@ func storeConf(t testing.TB, store *raftboltdb.BoltStore) {
 	}
 }
 
-func deleteEntries(t testing.TB, store *raftboltdb.BoltStore, first, last uint64) {
+func deleteEntries(t testing.TB, store *boltStore, first, last uint64) {
 	t.Helper()
 	if err := store.DeleteRange(first, last); err != nil {
 		t.Fatal(err)
