@@ -21,10 +21,10 @@ import (
 // service that embeds a node inherits them, so an addition must be deliberate.
 func TestEmbeddingBringsTheseModules(t *testing.T) {
 	want := []string{
-		"github.com/hashicorp/go-hclog", "github.com/hashicorp/go-msgpack/v2", "github.com/hashicorp/raft", "go.etcd.io/bbolt",
+		"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt",
 		// Indirect dependencies.
-		"github.com/armon/go-metrics", "github.com/fatih/color",
-		"github.com/hashicorp/go-immutable-radix", "github.com/hashicorp/go-metrics",
+		"github.com/armon/go-metrics", "github.com/boltdb/bolt", "github.com/fatih/color",
+		"github.com/hashicorp/go-immutable-radix", "github.com/hashicorp/go-metrics", "github.com/hashicorp/go-msgpack/v2",
 		"github.com/hashicorp/golang-lru", "github.com/mattn/go-colorable", "github.com/mattn/go-isatty", "golang.org/x/sys",
 	}
 	slices.Sort(want)

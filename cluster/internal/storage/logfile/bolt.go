@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
@@ -34,7 +35,7 @@ func openBolt(path string, snapshot uint64, bootstrapped bool, log hclog.Logger)
 	if err != nil {
 		log.Warn("failed to compact the log file", "error", err)
 	}
-	var bolt *boltStore
+	var bolt *raftboltdb.BoltStore
 	var file *os.File
 	options := boltOptions(false)
 	options.OpenFile = func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
@@ -42,7 +43,7 @@ func openBolt(path string, snapshot uint64, bootstrapped bool, log hclog.Logger)
 		return file, err
 	}
 	err = CatchFaults(func() (err error) {
-		bolt, err = newBoltStore(path, options)
+		bolt, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options})
 		return err
 	})
 	if err != nil {
@@ -66,7 +67,7 @@ func viewBoltWith(path string, view func(journal.Base, string) (*journal.Store, 
 	if err := CatchFaults(func() error { return checkPages(path) }); err != nil {
 		return nil, boltError(path, err)
 	}
-	bolt, err := newBoltStore(path, boltOptions(true))
+	bolt, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: boltOptions(true)})
 	if err != nil {
 		return nil, boltError(path, err)
 	}

@@ -2,6 +2,7 @@ package logfile
 
 import (
 	"path/filepath"
+	"reflect"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -17,7 +18,7 @@ func TestLogIsFlushedWithEachWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	if store.(*mappedStore).inner.(*boltStore).db.NoSync {
+	if reflect.ValueOf(store.(*mappedStore).inner).Elem().FieldByName("conn").Elem().FieldByName("NoSync").Bool() {
 		t.Error("the log and the stable state are not flushed")
 	}
 }

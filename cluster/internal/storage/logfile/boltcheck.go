@@ -234,10 +234,10 @@ func (n *boltNode) checkOrder(i int64, key, previous []byte) error {
 	return nil
 }
 
-// logBuckets are the buckets that newBoltStore creates, both in its first transaction.
-var logBuckets = map[string]bool{valuesBucket: true, entriesBucket: true}
+// logBuckets are the buckets that raftboltdb creates, both in its first transaction.
+var logBuckets = map[string]bool{"conf": true, "logs": true}
 
-// indexBytes is the key length in the logs bucket. boltStore panics on a shorter key.
+// indexBytes is the key length in the logs bucket. raftboltdb panics on a shorter key.
 const indexBytes = 8
 
 // visitEntry checks the leaf entry whose key was just read. The root bucket may contain only

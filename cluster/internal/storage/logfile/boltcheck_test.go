@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
 	"example.com/gstate/internal/testkit/tier"
@@ -34,33 +35,33 @@ func TestLegitimateLogFilesAreAccepted(t *testing.T) {
 	}
 	db.Close()
 	accepted("a new file")
-	reopened := func(state string, change func(*boltStore)) {
+	reopened := func(state string, change func(*raftboltdb.BoltStore)) {
 		t.Helper()
 		store := openBoltStore(t, path)
 		change(store)
 		store.Close()
 		accepted(state)
 	}
-	reopened("one transaction", func(*boltStore) {})
-	reopened("two", func(*boltStore) {})
-	reopened("three", func(*boltStore) {})
-	reopened("one entry", func(s *boltStore) { storeEntries(t, s, 1, 1, someLarge) })
-	reopened("conf", func(s *boltStore) { storeConf(t, s) })
-	reopened("many entries", func(s *boltStore) { storeEntries(t, s, 2, 1000, someLarge) })
-	reopened("no entries", func(s *boltStore) { deleteEntries(t, s, 1, 1000) })
-	reopened("branches of branches", func(s *boltStore) {
+	reopened("one transaction", func(*raftboltdb.BoltStore) {})
+	reopened("two", func(*raftboltdb.BoltStore) {})
+	reopened("three", func(*raftboltdb.BoltStore) {})
+	reopened("one entry", func(s *raftboltdb.BoltStore) { storeEntries(t, s, 1, 1, someLarge) })
+	reopened("conf", func(s *raftboltdb.BoltStore) { storeConf(t, s) })
+	reopened("many entries", func(s *raftboltdb.BoltStore) { storeEntries(t, s, 2, 1000, someLarge) })
+	reopened("no entries", func(s *raftboltdb.BoltStore) { deleteEntries(t, s, 1, 1000) })
+	reopened("branches of branches", func(s *raftboltdb.BoltStore) {
 		storeEntries(t, s, 1001, 4000, func(i uint64) int { return 500 + int(i%7)*300 })
 	})
-	reopened("no head", func(s *boltStore) { deleteEntries(t, s, 1001, 3500) })
-	reopened("no tail", func(s *boltStore) { deleteEntries(t, s, 3600, 4000) })
-	synced, err := newBoltStore(path, bbolt.DefaultOptions)
+	reopened("no head", func(s *raftboltdb.BoltStore) { deleteEntries(t, s, 1001, 3500) })
+	reopened("no tail", func(s *raftboltdb.BoltStore) { deleteEntries(t, s, 3600, 4000) })
+	synced, err := raftboltdb.NewBoltStore(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	storeEntries(t, synced, 3600, 3700, someLarge)
 	synced.Close()
 	accepted("with a freelist")
-	reopened("without one again", func(*boltStore) {})
+	reopened("without one again", func(*raftboltdb.BoltStore) {})
 }
 
 // TestLogFilesOfManyHistoriesAreAccepted also confirms an undocumented property of bbolt: each key
@@ -172,7 +173,7 @@ func TestMain(m *testing.M) {
 
 // printKeys opens a file as a node does, and prints its keys.
 func printKeys(path string) error {
-	store, err := newBoltStore(path, boltOptions(false))
+	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: boltOptions(false)})
 	if err != nil {
 		return err
 	}

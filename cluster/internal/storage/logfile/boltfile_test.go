@@ -9,19 +9,20 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-func openBoltStore(t testing.TB, path string) *boltStore {
+func openBoltStore(t testing.TB, path string) *raftboltdb.BoltStore {
 	t.Helper()
 	return openPaged(t, path, os.Getpagesize())
 }
 
 // openPaged creates a store with the given page size, to simulate other platforms.
-func openPaged(t testing.TB, path string, pageSize int) *boltStore {
+func openPaged(t testing.TB, path string, pageSize int) *raftboltdb.BoltStore {
 	t.Helper()
 	options := boltOptions(false)
-	options.PageSize, options.NoSync = pageSize, true
-	store, err := newBoltStore(path, options)
+	options.PageSize = pageSize
+	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options, NoSync: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +31,7 @@ func openPaged(t testing.TB, path string, pageSize int) *boltStore {
 }
 
 // storeEntries stores entries first to last in batches. size returns the length of each.
-func storeEntries(t testing.TB, store *boltStore, first, last uint64, size func(uint64) int) {
+func storeEntries(t testing.TB, store *raftboltdb.BoltStore, first, last uint64, size func(uint64) int) {
 	t.Helper()
 	var batch []*raft.Log
 	for i := first; i <= last; i++ {
@@ -46,7 +47,7 @@ func storeEntries(t testing.TB, store *boltStore, first, last uint64, size func(
 	}
 }
 
-func storeConf(t testing.TB, store *boltStore) {
+func storeConf(t testing.TB, store *raftboltdb.BoltStore) {
 	t.Helper()
 	for _, key := range []string{"CurrentTerm", "LastVoteTerm", "LastVoteCand"} {
 		if err := store.Set([]byte(key), ChecksummedValue([]byte(key), []byte("value 12"))); err != nil {
@@ -55,7 +56,7 @@ func storeConf(t testing.TB, store *boltStore) {
 	}
 }
 
-func deleteEntries(t testing.TB, store *boltStore, first, last uint64) {
+func deleteEntries(t testing.TB, store *raftboltdb.BoltStore, first, last uint64) {
 	t.Helper()
 	if err := store.DeleteRange(first, last); err != nil {
 		t.Fatal(err)

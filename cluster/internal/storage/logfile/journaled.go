@@ -126,7 +126,7 @@ func (b boltBase) Append(entries []*raft.Log, checkpoint []byte) error {
 	return b.StoreLogs(append([]*raft.Log{m.entry()}, entries...))
 }
 
-// DeleteRange implements journal.Base. A Store cannot write and delete in one transaction, so
+// DeleteRange implements journal.Base. raftboltdb cannot write and delete in one transaction, so
 // deleting a prefix takes two. The first replaces the prefix's last entry with a new marker, and
 // has the old marker skip the prefix.
 func (b boltBase) DeleteRange(first, last uint64) error {

@@ -23,7 +23,7 @@ func longLog(t *testing.T, from uint64) (path string, size int64) {
 	if from > 1 {
 		deleteEntries(t, store, 1, from-1)
 	}
-	if err := errors.Join(store.db.Sync(), store.Close()); err != nil {
+	if err := errors.Join(store.Sync(), store.Close()); err != nil {
 		t.Fatal(err)
 	}
 	return path, sizeOf(t, path)
