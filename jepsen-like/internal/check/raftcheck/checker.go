@@ -1,6 +1,7 @@
 // Package raftcheck checks the safety properties of Raft (figure 3 of the Raft paper) while a
 // simulated cluster runs. The other checkers see only what clients see, and so miss a violation
-// whose effect no client happens to read.
+// whose effect no client happens to read. It also reports a commit that a power cut or an election
+// could undo, whether or not one follows.
 //
 // A Checker keeps a copy of each node's log, with checksums in place of the data. It ignores the
 // entries that a node's snapshot covers, because the log may legitimately hold stale ones there.
@@ -28,6 +29,7 @@ const (
 	LogMatching        Rule = "log-matching"
 	CommittedEntries   Rule = "committed-entries"
 	LeaderCompleteness Rule = "leader-completeness"
+	DurableCommits     Rule = "durable-commits"
 )
 
 var guarantees = map[Rule]string{
@@ -35,6 +37,7 @@ var guarantees = map[Rule]string{
 	LogMatching:        "logs that share an entry's index and term are identical up to that entry",
 	CommittedEntries:   "a committed entry never changes",
 	LeaderCompleteness: "a leader has every committed entry",
+	DurableCommits:     "a node commits only entries that are on the disks of a quorum",
 }
 
 // Violation is a broken rule. Detail says what was seen and what was expected.
@@ -64,6 +67,7 @@ type Checker struct {
 	// committed is keyed by index, and lastCommitted is its highest key.
 	committed     map[uint64]committedEntry
 	lastCommitted uint64
+	quorums       quorums
 	violations    []Violation
 	// data holds the stored entries if KeepData is set.
 	data map[position]*raft.Log
@@ -100,8 +104,8 @@ type committedEntry struct {
 	byTerm uint64
 }
 
-// progress is a node's current term, commit index and snapshot index.
-type progress struct{ term, commit, snapshot uint64 }
+// progress is a node's current term, commit index and snapshot index, and the last index on its disk.
+type progress struct{ term, commit, snapshot, flushed uint64 }
 
 // process is one node from its start to its exit.
 type process struct {
@@ -112,6 +116,8 @@ type process struct {
 	seen progress
 	// log holds the entries after seen.snapshot.
 	log map[uint64]entry
+	// appended is the last entry that the process has stored in that entry's own term. On a leader, it may not be on disk yet.
+	appended position
 	// leaderTerm is the term in which the process leads, or 0.
 	leaderTerm uint64
 }
@@ -193,6 +199,7 @@ func (p *process) update(change func(*Checker)) {
 func (p *process) refresh() {
 	now := p.poll()
 	p.seen.term = now.term
+	p.countFlushed(now.flushed)
 	for p.seen.snapshot < now.snapshot {
 		p.seen.snapshot++
 		delete(p.log, p.seen.snapshot)
@@ -200,6 +207,7 @@ func (p *process) refresh() {
 	for p.seen.commit = max(p.seen.commit, p.seen.snapshot); p.seen.commit < now.commit; {
 		p.seen.commit++
 		if e, ok := p.log[p.seen.commit]; ok {
+			p.checkDurable(position{p.seen.commit, e.term})
 			p.checker.commit(p.seen.commit, committedEntry{e, p.node, now.term})
 		}
 	}
@@ -226,8 +234,8 @@ func (p *process) checkLeaderHas(index uint64) {
 	}
 }
 
-// elected records that the process has become the leader of its current term.
-func (p *process) elected() {
+// elected records that the process has become the leader of its current term, with the given latest configuration.
+func (p *process) elected(latest raft.Configuration) {
 	p.update(func(c *Checker) {
 		c.refreshAll()
 		p.leaderTerm = p.seen.term
@@ -235,6 +243,7 @@ func (p *process) elected() {
 			c.report(ElectionSafety, "node %s was elected in term %d; expected no election after that of node %s", p.node, p.leaderTerm, first)
 		}
 		c.leaders[p.leaderTerm] = p.node
+		c.quorums.elected(p.leaderTerm, latest)
 		for index := p.seen.snapshot + 1; index <= c.lastCommitted; index++ {
 			p.checkLeaderHas(index)
 		}
@@ -246,8 +255,8 @@ func (p *process) notLeading() { p.update(func(*Checker) { p.leaderTerm = 0 }) }
 
 // stored records entries that the node has written to its log, or has found there at its start.
 // If all copies of each entry have the same content and the same previous term, then the logs
-// match by induction.
-func (p *process) stored(logs []*raft.Log) {
+// match by induction. term is the node's term before the write.
+func (p *process) stored(logs []*raft.Log, term uint64) {
 	p.update(func(c *Checker) {
 		for _, log := range logs {
 			if log.Index <= p.seen.snapshot {
@@ -259,6 +268,12 @@ func (p *process) stored(logs []*raft.Log) {
 			}
 			p.log[log.Index] = e.entry
 			at := position{log.Index, log.Term}
+			if log.Term == term {
+				p.appended = at
+			}
+			if log.Type == raft.LogConfiguration && log.Term == p.leaderTerm {
+				c.quorums.reconfigured(at, raft.DecodeConfiguration(log.Data))
+			}
 			if c.KeepData && c.data[at] == nil {
 				kept := *log
 				kept.Data = slices.Clone(log.Data)
@@ -309,6 +324,7 @@ func (c *Checker) Observe(node string, cfg *raft.Config) {
 type stores interface {
 	Logs() raft.LogStore
 	SnapshotIndex() uint64
+	LastStored() (uint64, <-chan struct{})
 	DurableCommitIndex(commit uint64) uint64
 }
 
@@ -335,7 +351,7 @@ func (o *observer) Info(message string, args ...any) {
 		// Raft logs the start of a snapshot, which is the last chance to see its entries committed.
 		p.update(func(*Checker) {})
 	case r.State() == raft.Leader:
-		p.elected()
+		p.elected(r.GetConfiguration().Configuration())
 	default:
 		p.notLeading()
 	}
@@ -348,12 +364,13 @@ func (o *observer) attach(r *raft.Raft) *process {
 		// A leader's Raft counts entries that are not on its own disk yet. The commit index is read
 		// first, so that the term is not older than the commit.
 		commit := s.DurableCommitIndex(r.CommitIndex())
-		return progress{commit: commit, term: r.CurrentTerm(), snapshot: s.SnapshotIndex()}
+		flushed, _ := s.LastStored()
+		return progress{commit: commit, term: r.CurrentTerm(), snapshot: s.SnapshotIndex(), flushed: flushed}
 	})
 	// Raft has just read the same entries, so these reads meet no new storage error.
 	for index := s.SnapshotIndex() + 1; index <= r.LastIndex(); index++ {
 		if log := new(raft.Log); s.Logs().GetLog(index, log) == nil {
-			p.stored([]*raft.Log{log})
+			p.stored([]*raft.Log{log}, r.CurrentTerm())
 		}
 	}
 	logs := field(r, "logs")
@@ -378,11 +395,19 @@ type observedLog struct {
 
 // StoreLogs implements raft.LogStore.
 func (l observedLog) StoreLogs(logs []*raft.Log) error {
+	term := l.process.poll().term
 	err := l.LogStore.StoreLogs(logs)
 	if err == nil {
-		l.process.stored(logs)
+		l.process.stored(logs, term)
 	}
 	return err
+}
+
+// GetLog implements raft.LogStore. A follower reads each committed entry before it applies it, so the
+// checker sees the commit while the other disks are still as they were.
+func (l observedLog) GetLog(index uint64, log *raft.Log) error {
+	l.process.update(func(*Checker) {})
+	return l.LogStore.GetLog(index, log)
 }
 
 // DeleteRange implements raft.LogStore.

@@ -11,7 +11,9 @@ import (
 )
 
 // play runs a script of steps "NODE ACTION NUMBERS", separated by semicolons, and returns the
-// violations. The numbers of store are an index, a term and optional data.
+// violations. The numbers of store are an index, a term and optional data; queue is a store that reaches the disk
+// only with flush. The numbers of lead are a term and optionally the count of voters, which are a, b and so on.
+// Those of configure are an index, a term and that count.
 func play(t *testing.T, script string) []Violation {
 	var c Checker
 	processes, states := map[string]*process{}, map[string]*progress{}
@@ -33,12 +35,22 @@ func play(t *testing.T, script string) []Violation {
 		case "restart":
 		case "lead":
 			state.term = n[0]
-			p.elected()
+			p.elected(firstVoters(n[1]))
 		case "follow":
 			state.term = n[0]
 			p.notLeading()
 		case "store":
-			p.stored([]*raft.Log{{Index: n[0], Term: n[1], Data: fmt.Append(nil, n[2])}})
+			p.stored([]*raft.Log{{Index: n[0], Term: n[1], Data: fmt.Append(nil, n[2])}}, state.term)
+			state.flushed = n[0]
+		case "queue":
+			p.stored([]*raft.Log{{Index: n[0], Term: n[1], Data: fmt.Append(nil, n[2])}}, state.term)
+		case "flush":
+			state.flushed = n[0]
+		case "configure":
+			p.stored([]*raft.Log{{Index: n[0], Term: n[1], Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(firstVoters(n[2]))}}, state.term)
+			state.flushed = n[0]
+		case "unobserved":
+			c.AllowUnobserved()
 		case "delete":
 			p.deleted(n[0], n[1])
 		case "commit":
@@ -53,6 +65,51 @@ func play(t *testing.T, script string) []Violation {
 		}
 	}
 	return c.TakeViolations()
+}
+
+// firstVoters returns a configuration of five members, of which the first n vote.
+func firstVoters(n uint64) (configuration raft.Configuration) {
+	for i, id := range []raft.ServerID{"a", "b", "c", "d", "e"} {
+		server := raft.Server{ID: id, Suffrage: raft.Nonvoter}
+		if uint64(i) < n {
+			server.Suffrage = raft.Voter
+		}
+		configuration.Servers = append(configuration.Servers, server)
+	}
+	return configuration
+}
+
+func TestDurableCommits(t *testing.T) {
+	const followers = "b follow 2; c follow 2; d follow 2; e follow 2; "
+	for _, test := range []struct {
+		name, script string
+		violates     bool
+	}{
+		{"follower commits before the leader", "a lead 2 3; a store 1 2; b store 1 2; b commit 1", false},
+		{"leader has flushed", "a lead 2 3; a queue 1 2; a queue 2 2; b store 1 2; a flush 1; b commit 1", false},
+		{"leader has not flushed", "a lead 2 3; a queue 1 2; b store 1 2; b commit 1; a flush 1", true},
+		{"leader has flushed a part", "a lead 2 3; a queue 1 2; a queue 2 2; b store 1 2; b store 2 2; a flush 1; b commit 2", true},
+		{"both followers without the leader", "a lead 2 3; a queue 1 2; b store 1 2; c store 1 2; b commit 1", false},
+		{"leader alone", "a lead 2 3; a store 1 2; a commit 1", true},
+		{"two of four voters", "a lead 2 4; a store 1 2; b store 1 2; b commit 1", true},
+		{"leader and a non-voter", "a lead 2 3; a store 1 2; d store 1 2; d commit 1", true},
+		{"leader that does not vote", "d lead 2 3; d store 1 2; b store 1 2; b commit 1", true},
+		{"entry of an earlier term", "a lead 2 3; a store 1 2; a lead 4 3; a store 2 4; b follow 4; b store 1 2; b commit 1", true},
+		{"earlier term below the leader's", "a lead 2 3; a store 1 2; a lead 4 3; a store 2 4; b follow 4; b store 1 2; b store 2 4; b commit 2", false},
+		{"entry after a promotion", "a lead 2 3; a configure 1 2 4; a store 2 2; b configure 1 2 4; b store 2 2; b commit 2", true},
+		{"entry before a promotion", "a lead 2 3; a store 1 2; a configure 2 2 4; b store 1 2; b commit 1", false},
+		{"entry after a demotion", "a lead 2 3; a configure 1 2 2; a store 2 2; c configure 1 2 2; c store 2 2; c commit 2", true},
+		{"demotion lowers the quorum", "a lead 2 4; a store 1 2; b store 1 2; a configure 2 2 3; a commit 1", false},
+		{"disk lost afterwards", "a lead 2 3; a store 1 2; b store 1 2; b restart; a commit 1", false},
+		{"unobserved member", "a lead 2 3; a unobserved; a store 1 2; a commit 1", false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			got := play(t, followers+test.script)
+			if test.violates && (len(got) != 1 || got[0].Rule != DurableCommits) || !test.violates && len(got) > 0 {
+				t.Errorf("got %v, want a violation: %v", got, test.violates)
+			}
+		})
+	}
 }
 
 func TestRules(t *testing.T) {

@@ -61,6 +61,9 @@ var guarantees = map[string]string{
 	// The kind of simulated run that calls Map.Unique.
 	"unique": "No two records ever share the value of a unique field.",
 
+	// The kind of simulated run with uneven disks and links.
+	"visibility": "A linearizable read includes every write that any node has shown before.",
+
 	// The kind of simulated run that calls Reconciler.Run.
 	"reconcilers": "After the faults, every status matches its last spec and dependencies, and no fenced write of a former owner has applied.",
 
@@ -98,5 +101,6 @@ var guarantees = map[string]string{
 	"committed-entries":   "A committed entry never changes.",
 	"election-safety":     "A term has at most one leader.",
 	"leader-completeness": "A leader has every entry that was committed in its term or earlier.",
+	"durable-commits":     "A node commits only entries that are on the disks of a quorum.",
 	"log-matching":        "Logs that share an entry's index and term are identical up to that entry.",
 }

@@ -18,7 +18,7 @@ type Kind string
 // The kinds. Faults of a node's process, membership and disk are all of kind Node, because they
 // exclude each other. Member faults add and remove other nodes meanwhile. Mirror faults hit only
 // mirrors. Log faults overlap with those of kind Node, because a node logs little until another fails.
-// The fault run-queue has a kind of its own.
+// Latency faults slow disks and links while the others strike. The fault run-queue has a kind of its own.
 const (
 	Node    Kind = "node"
 	Member  Kind = "member"
@@ -26,6 +26,7 @@ const (
 	Clock   Kind = "clock"
 	Mirror  Kind = "mirror"
 	Log     Kind = "log"
+	Latency Kind = "latency"
 )
 
 // Target is the target of one fault.

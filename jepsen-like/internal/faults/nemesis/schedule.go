@@ -113,7 +113,7 @@ func (s Schedule) Run(ctx context.Context) error {
 // lanes splits the schedule by the kinds of its faults.
 func (s Schedule) lanes() []lane {
 	var lanes []lane
-	for _, kind := range []Kind{Node, Member, Network, Clock, Mirror, Log, runqueue.FaultName} {
+	for _, kind := range []Kind{Node, Member, Network, Clock, Mirror, Log, Latency, runqueue.FaultName} {
 		l := lane{Schedule: s}
 		l.Faults = nil
 		if kind == Mirror {

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/jepsen-like/internal/sim/networks"
 	"example.com/gstate/jepsen-like/internal/sim/outages"
 	"example.com/gstate/jepsen-like/internal/sim/swarm"
+	"example.com/gstate/jepsen-like/internal/sim/visibility"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/jepsen-like/internal/sim/zones"
 )
@@ -24,7 +25,7 @@ func Menu() swarm.Menu {
 	m := swarm.Menu{
 		Faults: map[string][]string{}, Longest: map[string]time.Duration{},
 		OfAll: []string{nemesis.KillAllName, nemesis.PowerCutAllName, nemesis.MoveAllName},
-		Named: []string{nemesis.NoShowsName, batchesKind, migrationsKind, reconcilersKind, uniqueKind},
+		Named: []string{nemesis.NoShowsName, batchesKind, migrationsKind, reconcilersKind, uniqueKind, visibility.Kind},
 	}
 	for _, name := range names {
 		if !slices.Contains(m.Named, name) {
@@ -57,6 +58,7 @@ func Menu() swarm.Menu {
 		m.Faults[name] = recipeFaults(m.Faults[swarm.Service])
 	}
 	disasters.AddTo(&m)
+	visibility.AddFaultsTo(&m)
 	zones.AddTo(&m)
 	fairness.AddTo(&m)
 	outages.AddTo(&m)

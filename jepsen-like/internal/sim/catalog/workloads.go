@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/jepsen-like/internal/sim/leases"
 	"example.com/gstate/jepsen-like/internal/sim/recipes"
 	"example.com/gstate/jepsen-like/internal/sim/transactions"
+	"example.com/gstate/jepsen-like/internal/sim/visibility"
 	"example.com/gstate/jepsen-like/internal/sim/watches"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 )
@@ -28,6 +29,7 @@ func Workloads(absence int) map[string]world.WorkloadKind {
 	all[batchesKind] = world.WorkloadKind{Load: func() world.Workload { return &batches.Workload{} }, Enough: 150}
 	all[migrationsKind] = world.WorkloadKind{Load: func() world.Workload { return &transactions.Migrations{} }, Enough: 100}
 	all[uniqueKind] = world.WorkloadKind{Load: func() world.Workload { return &transactions.Unique{} }, Enough: 100}
+	all[visibility.Kind] = world.WorkloadKind{Load: func() world.Workload { return &visibility.Workload{} }, Enough: 70, Period: visibility.Period}
 	for name, kind := range recipeKinds {
 		kind.Period = recipePeriod
 		all[name] = kind

@@ -79,6 +79,7 @@ func (l *Scenario) restartOutsideFleet(ctx context.Context, id string) (*cluster
 	l.place(&cfg, frozenHost)
 	cfg.Logger = cfg.Logger.Named(frozenHost)
 	safety := l.Safety
+	safety.AllowUnobserved()
 	l.Safety = nil // the checker follows one process of each member
 	defer func() { l.Safety = safety }()
 	node, err := cluster.Open(ctx, cfg)

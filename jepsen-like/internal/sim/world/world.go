@@ -66,6 +66,8 @@ type World struct {
 		opened   map[string]bool
 		findings []string
 		trees    treeLog
+		// shown is the newest revision that a node had when it went down.
+		shown uint64
 	}
 }
 
@@ -241,6 +243,9 @@ func (w *World) take(id string) *cluster.Node {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	node := w.mu.nodes[id]
+	if node != nil {
+		w.mu.shown = max(w.mu.shown, node.Tree().Revision())
+	}
 	delete(w.mu.nodes, id)
 	return node
 }
@@ -257,6 +262,17 @@ func (w *World) Node(id string) *cluster.Node {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.mu.nodes[id]
+}
+
+// Shown returns the newest revision that the local tree of any node has had, even if that node is down.
+func (w *World) Shown() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	shown := w.mu.shown
+	for _, node := range w.mu.nodes {
+		shown = max(shown, node.Tree().Revision())
+	}
+	return shown
 }
 
 // Others returns the IDs of the members except one.
