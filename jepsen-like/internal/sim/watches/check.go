@@ -154,7 +154,7 @@ func (s *stream) checkExpelled(moments []moment, last, e received) string {
 	var all []string
 	var required []fsm.Expelled
 	for revision := last.Revision + 1; revision <= e.Revision; revision++ {
-		for _, gone := range moments[revision].Expelled {
+		for _, gone := range moments[revision].Effects().Expelled {
 			if !gone.Path.HasPrefix(path) {
 				continue
 			}
