@@ -144,16 +144,32 @@ func (s *openStream) idAtEnd(t *testing.T) string {
 	return id
 }
 
-// withoutProgress is a node whose watches have no progress events.
-type withoutProgress struct{ *cluster.Node }
+// withoutProgress is a node whose watches withhold their progress events.
+type withoutProgress struct {
+	*cluster.Node
+	t *testing.T
+}
 
-func (n withoutProgress) Watch(ctx context.Context, query tree.Query, _ ...cluster.WatchOption) iter.Seq2[cluster.Event, error] {
-	return n.Node.Watch(ctx, query)
+func (n withoutProgress) Watch(ctx context.Context, query tree.Query, options ...cluster.WatchOption) iter.Seq2[cluster.Event, error] {
+	return func(yield func(cluster.Event, error) bool) {
+		withheld := false
+		for event, err := range n.Node.Watch(ctx, query, options...) {
+			switch {
+			case event.Progress && withheld:
+				n.t.Error("the watch repeats its progress event, which would keep a CPU busy")
+				return
+			case event.Progress:
+				withheld = true
+			case !yield(event, err):
+				return
+			}
+		}
+	}
 }
 
 func TestStreamAgesWithoutItsLastEvent(t *testing.T) {
 	withRooms(t, func(t *testing.T, node *cluster.Node) {
-		h := web.Handler(withoutProgress{node}, web.Config{Authorize: readsAndWrites, MaxStreamAge: time.Second, EventTimeout: time.Second})
+		h := web.Handler(withoutProgress{node, t}, web.Config{Authorize: readsAndWrites, MaxStreamAge: time.Second, EventTimeout: time.Second})
 		openAs(t, h, "", "path=rooms").idAtEnd(t)
 	})
 }

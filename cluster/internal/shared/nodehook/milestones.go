@@ -16,7 +16,7 @@ type Milestones struct {
 	mu sync.Mutex
 	// pending is sorted.
 	pending []uint64
-	// finished reports that Finish has been called.
+	// finished reports that Finish has been called, and that Next has not returned its revision yet.
 	finished bool
 }
 
@@ -36,7 +36,8 @@ func (m *Milestones) Add(revision uint64) bool {
 	return true
 }
 
-// Finish makes a progress event due from now on, for a consumer that wants to stop after one. Pass does not undo it.
+// Finish makes the next call of Next return revision 0, so that one more progress event is due. It is for a consumer that
+// wants to stop after that event. Unlike Add, it cannot fail, and the Pass of an earlier event does not undo it.
 func (m *Milestones) Finish() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -58,8 +59,12 @@ func (m *Milestones) Next() (revision uint64, pending bool, added <-chan struct{
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.finished || len(m.pending) == 0 {
-		return 0, m.finished, m.added
+	if m.finished {
+		m.finished = false
+		return 0, true, m.added
+	}
+	if len(m.pending) == 0 {
+		return 0, false, m.added
 	}
 	return m.pending[0], true, m.added
 }
