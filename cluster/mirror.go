@@ -156,7 +156,7 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 	n.router = &outbox.Forwarder{Env: n.env(), OnCommit: func(string, uint64, uint64) {}}
 	n.levels = leadertask.NewRaiser(n.env(), known)
 	n.levels.Check, n.levels.CatchUp = n.memory.CheckUpgrade, n.reads.Await
-	n.assembleOutbox(n.follower.Outgrown)
+	n.assembleOutbox(n.follower.Outgrown, nil)
 	n.assembleWorkers()
 	n.assembleRecovery(BackupConfig{}) // a mirror ignores Config.Backups
 }

@@ -157,6 +157,20 @@ func (t *sessionTable) claim(h Header, index uint64) (*slot, Code) {
 	return s.slot(h.Sequence)
 }
 
+// AnswerOf returns the stored result of a command, if the machine has applied the command and still retains the result.
+// It must not be called concurrently with the methods that apply entries. It is exported for gstate's own packages.
+func (m *Machine) AnswerOf(session, sequence uint64) (answer Answer, found bool) {
+	s := m.sessions.sessions[session]
+	if s == nil || sequence < s.floor || sequence-s.floor >= uint64(len(s.answers)) {
+		return Answer{}, false
+	}
+	stored := &s.answers[sequence-s.floor]
+	return stored.result(), stored.answered
+}
+
+// HeaderOf returns the header of an encoded command that has passed [CheckKind]. It is exported for gstate's own packages.
+func HeaderOf(command []byte) Header { return (&decoder{rest: command[1:]}).header() }
+
 // touch records activity in a session.
 func (t *sessionTable) touch(session, index uint64) {
 	if s := t.mutable(session); s != nil {

@@ -18,7 +18,7 @@ import (
 //
 //   - the state machine waits for the write (raftfsm.FSM),
 //   - followers are sent no commit index beyond it (raftnet.Transport.AppendEntries, pipeline.Sender),
-//   - commit notifications cover only what the state machine may apply, and
+//   - commit notifications and announcements cover only what is written, and
 //   - a deposed leader finishes the write before it reports its log to the new
 //     leader (raftnet.Transport.checkRPC).
 //
@@ -32,6 +32,8 @@ type parallelLog struct {
 	sticky *stickyError
 	// isLeader reports whether this node is the Raft leader.
 	isLeader func() bool
+	// onWritten is Options.OnWritten.
+	onWritten func(last *raft.Log)
 
 	mu struct {
 		sync.Mutex
@@ -73,6 +75,9 @@ func (l *parallelLog) write() {
 		batch := slices.Clone(l.mu.queued)
 		l.mu.Unlock()
 		err := l.LogStore.StoreLogs(batch)
+		if err == nil && l.onWritten != nil {
+			l.onWritten(batch[len(batch)-1])
+		}
 		l.mu.Lock()
 		if err != nil {
 			return // waiters get the sticky error

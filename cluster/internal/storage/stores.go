@@ -39,6 +39,8 @@ type Options struct {
 	// not block. If it is nil, all cached entries count as needed.
 	OldestNeeded func() uint64
 	IsLeader     func() bool
+	// OnWritten, if not nil, is called when commands that this node has appended as the leader are on its disk. It must not block.
+	OnWritten func(last *raft.Log)
 	// OnFailure is called once, when a store has failed for good. It must not block.
 	OnFailure func(error)
 	// CheckSpace returns an error if a snapshot may not grow by the given bytes.
@@ -117,7 +119,7 @@ func (s *Stores) wrap(opt Options, from startupSnapshots, snapshotDir string, st
 	if s.stored, err = newLogStore(opt.Logs, sticky); err != nil {
 		return err
 	}
-	s.parallel = &parallelLog{LogStore: s.stored, sticky: sticky, isLeader: opt.IsLeader}
+	s.parallel = &parallelLog{LogStore: s.stored, sticky: sticky, isLeader: opt.IsLeader, onWritten: opt.OnWritten}
 	cache := newLogCache(s.parallel, opt.CachedEntries, opt.OldestNeeded)
 	if s.log, err = newSnapshotLog(cache, from); err != nil {
 		return err

@@ -336,6 +336,15 @@ func (r *writeRun) postpone(notify func()) bool {
 // Notify tells the follower that the entries up to index are committed in term: now, with the message
 // that carries them, or within runGap. It returns false if this pipeline cannot, or when ctx is done.
 func (s *Sender) Notify(ctx context.Context, index, term uint64) bool {
+	return s.notify(ctx, index, term, true)
+}
+
+// NotifyNow is like Notify, but does not wait for the next entry of a run.
+func (s *Sender) NotifyNow(ctx context.Context, index, term uint64) bool {
+	return s.notify(ctx, index, term, false)
+}
+
+func (s *Sender) notify(ctx context.Context, index, term uint64, mayWait bool) bool {
 	select {
 	case state := <-s.writing:
 		defer func() { s.writing <- state }()
@@ -343,7 +352,7 @@ func (s *Sender) Notify(ctx context.Context, index, term uint64) bool {
 			return false
 		}
 		state.known = max(state.known, index)
-		return !state.hasNews() || state.run.postpone(s.notifyLate) || s.writeCommit(state) == nil
+		return !state.hasNews() || mayWait && state.run.postpone(s.notifyLate) || s.writeCommit(state) == nil
 	case <-ctx.Done():
 		return false
 	}

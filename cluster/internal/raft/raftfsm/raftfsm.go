@@ -61,6 +61,8 @@ type FSM struct {
 	saved atomic.Pointer[extent]
 	// Applies records the time to apply each batch.
 	Applies histogram.Histogram
+	// OnApplied, once set, is called after each batch is published, and may read the machine. It must not block.
+	OnApplied atomic.Pointer[func()]
 }
 
 // Feed is the part of *mirror.Feed that an FSM uses.
@@ -116,6 +118,10 @@ func (f *FSM) apply(logs []*raft.Log) []any {
 	began := time.Now()
 	f.machine.Lock()
 	responses := f.Machine.ApplyBatch(logs)
+	onApplied := f.OnApplied.Load()
+	if onApplied != nil && f.Machine.State().Err == nil {
+		(*onApplied)()
+	}
 	f.machine.Unlock()
 	f.Applies.ObserveDuration(time.Since(began), 1)
 	if last := logs[len(logs)-1]; f.Machine.State().Err == nil {

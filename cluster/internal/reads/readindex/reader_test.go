@@ -23,6 +23,7 @@ const commitIndex = 7
 type fakeRaft struct{ *peertest.Node }
 
 func (fakeRaft) CommitIndex() uint64 { return commitIndex }
+func (fakeRaft) LastIndex() uint64   { return commitIndex }
 
 // newReader returns the reader of a member in term 1, which a leads. Each letter of voters is an ID.
 func newReader(t *testing.T, self, voters string, mayVote bool) (*readindex.Reader, *peertest.Node) {

@@ -27,6 +27,8 @@ type Limiter struct {
 	RestoreLimit func() int64
 	// DiskFull, if not nil, reports that too few voters have disk space.
 	DiskFull func() bool
+	// CatchUp, if not nil, waits until this leader has applied the writes that have returned on followers.
+	CatchUp func(context.Context) error
 	// turn has capacity 1. Its holder is the only one that admits commands.
 	turn chan struct{}
 	// room belongs to the holder of turn.
@@ -134,8 +136,16 @@ func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (decision 
 		return admitted{count: len(commands)}, nil
 	}
 	// A new leader has yet to apply the tail of its log, or after a restart possibly all of it.
-	if l.applied.IsBehind() || bound.wide > l.usage().Headroom() {
+	usage := l.usage()
+	if l.applied.IsBehind() || bound.wide > usage.Headroom() {
 		if err := l.leaders.AwaitEstablished(ctx); err != nil {
+			return admitted{}, err
+		}
+	}
+	// The sender may have just made room with a write that this leader has not applied yet.
+	if l.CatchUp != nil && usage.State+bound.wide > usage.Limit {
+		err := l.CatchUp(ctx)
+		if err != nil {
 			return admitted{}, err
 		}
 	}

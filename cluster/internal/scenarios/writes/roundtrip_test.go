@@ -44,7 +44,7 @@ func TestWriteTakesNoNeedlessRoundTrip(t *testing.T) {
 					}
 				}
 				c.Advance(5 * time.Second) // until the heartbeats have measured the delay
-				for id, least := range map[string]float64{c.Leader(): 1, c.Followers()[0]: 2} {
+				for id, least := range map[string]float64{c.Leader(): 1, c.Followers()[0]: 1} {
 					took := float64(medianLatency(t, c.Node(id), 500)) / float64(roundTrip)
 					t.Logf("the median write takes %.2f round trips, and at least %v are needed", took, least)
 					if took < least || took > 1.25*least {

@@ -1,8 +1,9 @@
 // Package commitnotice tells followers of a commit at once, so that they need not wait for
-// Raft's next AppendEntries.
+// Raft's next AppendEntries. Among three voters it tells them even earlier; see announce.go.
 package commitnotice
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -34,6 +35,8 @@ import (
 type notice struct {
 	leader      string
 	index, term uint64
+	// announced reports, on the leader, that the entry is committed only once the receiver has stored it.
+	announced bool
 }
 
 // noticeMailbox is a mailbox with one consumer that retains only the newest notification.
@@ -49,11 +52,12 @@ type noticeMailbox struct {
 
 func newNoticeMailbox() *noticeMailbox { return &noticeMailbox{wake: make(chan struct{}, 1)} }
 
-// offer stores a notification if it is the newest. It does not block.
+// offer stores a notification if it is the newest. It does not block. The term counts first, because an announced
+// entry may be replaced, and its index must not hide the next leader's notifications.
 func (m *noticeMailbox) offer(next notice) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if next.index <= m.mu.newest.index {
+	if cmp.Or(cmp.Compare(next.term, m.mu.newest.term), cmp.Compare(next.index, m.mu.newest.index)) <= 0 {
 		return
 	}
 	m.mu.newest = next
@@ -92,7 +96,9 @@ func NewReceiver(stores *storage.Stores, inject func(ctx context.Context, leader
 }
 
 // Offer reports that leader has committed the entry with the given index and term. It does not block.
-func (r *Receiver) Offer(leader string, index, term uint64) { r.offer(notice{leader, index, term}) }
+func (r *Receiver) Offer(leader string, index, term uint64) {
+	r.offer(notice{leader: leader, index: index, term: term})
+}
 
 // Serve handles a commit notification from the leader.
 func (r *Receiver) Serve(_ context.Context, from string, body []byte) ([]byte, error) {
@@ -131,15 +137,18 @@ type Notifier struct {
 	component.Env
 	Raft *raftstate.Ref
 	// Pipeline sends a notification without an RPC, if it can; see raftnet.Transport.NotifyCommit.
-	Pipeline func(ctx context.Context, member string, index, term uint64) bool
+	Pipeline func(ctx context.Context, member string, index, term uint64, announced bool) bool
 	senders  atomic.Pointer[[]*sender]
+	// announced is nil until the first announcement.
+	announced atomic.Pointer[announcement]
 }
 
 // sender notifies one follower of the newest commit.
 // One message is in flight at a time, and later commits go with the next.
 type sender struct {
 	*noticeMailbox
-	send func(context.Context, notice)
+	member string
+	send   func(context.Context, notice)
 	// stop makes run return.
 	stop context.CancelFunc
 }
@@ -151,8 +160,8 @@ func (s *sender) run(ctx context.Context) {
 // newSender returns a sender for one member. A lost notification is harmless,
 // because Raft's next AppendEntries carries the commit index.
 func (n *Notifier) newSender(member string) *sender {
-	return &sender{noticeMailbox: newNoticeMailbox(), send: func(ctx context.Context, next notice) {
-		if n.Pipeline(ctx, member, next.index, next.term) {
+	return &sender{noticeMailbox: newNoticeMailbox(), member: member, send: func(ctx context.Context, next notice) {
+		if n.Pipeline(ctx, member, next.index, next.term, next.announced) {
 			return
 		}
 		ctx, cancel := context.WithTimeout(ctx, n.HeartbeatTimeout)
@@ -163,7 +172,7 @@ func (n *Notifier) newSender(member string) *sender {
 	}}
 }
 
-// Run runs one sender per other member. It also announces the entries
+// Run runs one sender per other member. It also sends the notifications for the entries
 // that bypass the proposer: barriers and configurations.
 func (n *Notifier) Run(ctx context.Context) {
 	running := make(map[string]*sender)
@@ -199,7 +208,7 @@ func (n *Notifier) Run(ctx context.Context) {
 	}
 }
 
-// Notify announces a committed entry that this leader has stored. It runs before the entry is
+// Notify tells the other members of a committed entry that this leader has stored. It runs before the entry is
 // applied locally, so that all members apply it in parallel.
 func (n *Notifier) Notify(entry *raft.Log) {
 	if n.Raft.LeadsIn(entry.Term) {

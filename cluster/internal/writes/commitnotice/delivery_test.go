@@ -66,7 +66,7 @@ func TestNotifierAnnouncesBarriersAndConfigurationsToTheOtherMembers(t *testing.
 		}
 		defer r.Shutdown()
 		ref.Set(r)
-		pipeline := func(_ context.Context, id string, index, term uint64) bool {
+		pipeline := func(_ context.Context, id string, index, term uint64, _ bool) bool {
 			if id == "d" {
 				sent <- fmt.Sprint("pipeline to d: ", index, term)
 			}

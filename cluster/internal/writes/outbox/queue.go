@@ -88,6 +88,8 @@ type Options struct {
 	AwaitWritable func(context.Context) error
 	// Unconfirmed, if not nil, is applied.Publisher.Unconfirmed. No write is sent while it returns true.
 	Unconfirmed func() bool
+	// AppliesEarly, if not nil, reports whether this node may apply a batch before that leader responds; see Settle.
+	AppliesEarly func(leader string) bool
 	// LeaderWait is how long an unsent write may wait for a leader.
 	LeaderWait time.Duration
 	// Account is charged with the queued writes.

@@ -57,8 +57,9 @@ type Proposer struct {
 	slots  chan struct{}
 	groups chan group
 	// holds counts the active calls of Hold. Nothing is proposed unless it is 0.
-	holds  atomic.Int32
-	window batchWindow
+	holds      atomic.Int32
+	window     batchWindow
+	unanswered unanswered
 
 	// Level, if not nil, returns the applied feature level, which determines the version of the entries.
 	Level func() fsm.Level
@@ -72,6 +73,10 @@ type Proposer struct {
 type proposal struct {
 	commands [][]byte
 	bytes    int
+	// header is that of the last command. returned counts the commands that its node has sent after
+	// answering this proposal's writers; unanswered.mu guards it.
+	header   fsm.Header
+	returned int
 	// result receives exactly one value, and is buffered for it.
 	result chan Result
 }
@@ -114,6 +119,9 @@ func (p *Proposer) Propose(ctx context.Context, commands [][]byte) (Result, erro
 			return Result{}, notProposedError{err}
 		}
 		batch.bytes += len(command)
+	}
+	if len(commands) > 0 {
+		batch.header = fsm.HeaderOf(commands[len(commands)-1])
 	}
 	select {
 	case p.proposals <- batch:
@@ -193,7 +201,7 @@ func (p *Proposer) gather(ctx context.Context, first *proposal) (batch []*propos
 	if first == nil {
 		select {
 		case first = <-p.proposals:
-			p.window.arrived(len(first.commands))
+			p.arrived(first)
 		case <-ctx.Done():
 			return nil, nil
 		}
@@ -201,7 +209,7 @@ func (p *Proposer) gather(ctx context.Context, first *proposal) (batch []*propos
 	batch = append(batch, first)
 	commands, bytes := len(first.commands), first.bytes
 	for next := p.more(ctx, commands, bytes); next != nil; next = p.more(ctx, commands, bytes) {
-		p.window.arrived(len(next.commands))
+		p.arrived(next)
 		commands += len(next.commands)
 		bytes += next.bytes
 		if commands > groupCommands || bytes > groupBytes {
@@ -210,6 +218,15 @@ func (p *Proposer) gather(ctx context.Context, first *proposal) (batch []*propos
 		batch = append(batch, next)
 	}
 	return batch, nil
+}
+
+// arrived records a proposal that was taken from the queue. Writers that return before their group has
+// completed are neither late nor among those that the window expects.
+func (p *Proposer) arrived(next *proposal) {
+	returned := p.unanswered.add(next)
+	if !returned {
+		p.window.arrived(len(next.commands))
+	}
 }
 
 // more returns another proposal for a group of the given size, or nil if the group
@@ -252,7 +269,7 @@ func entriesOf(batch []*proposal) (entries [][][]byte) {
 func (p *Proposer) Collect() {
 	for group := range p.groups {
 		applied, err := group.await()
-		p.window.completed(group.commands(), time.Since(group.began))
+		p.window.completed(p.unanswered.remove(len(group.proposals)), time.Since(group.began))
 		for range 1 + group.extraSlots {
 			<-p.slots
 		}
@@ -292,13 +309,6 @@ func (g group) await() (all fsm.Applied, err error) {
 		return all, notProposedError{err}
 	}
 	return all, err
-}
-
-func (g group) commands() (n int) {
-	for _, proposal := range g.proposals {
-		n += len(proposal.commands)
-	}
-	return n
 }
 
 func (g group) bytes() (n int) {

@@ -84,6 +84,7 @@ func TestWriteFailsIfTheLeaderFailedToStoreIt(t *testing.T) {
 		p := New(nil, noRoundTrip)
 		writer := &proposal{result: make(chan Result, 1)}
 		p.slots <- struct{}{}
+		p.arrived(writer)
 		p.window.proposed()
 		p.groups <- group{futures: []raft.ApplyFuture{appliedFuture{applied: fsm.Applied{Index: 7, Term: 2, Err: failure}}}, proposals: []*proposal{writer}}
 		close(p.groups)
