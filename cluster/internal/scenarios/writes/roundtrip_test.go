@@ -1,6 +1,7 @@
 package writes
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +12,8 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/tree"
 )
 
@@ -50,6 +53,119 @@ func TestWriteTakesNoNeedlessRoundTrip(t *testing.T) {
 					if took < least || took > 1.25*least {
 						t.Fail()
 					}
+				}
+			})
+		})
+	}
+}
+
+// TestRoundTripsOfCallsOnAFollower counts them in virtual time, where only the network takes any.
+func TestRoundTripsOfCallsOnAFollower(t *testing.T) {
+	type call = func(ctx context.Context)
+	path := tree.Path{"item"}
+	set := func(node *cluster.Node) call {
+		return func(ctx context.Context) { scenarios.Must(node.Set(ctx, path, time.Now().UnixNano())) }
+	}
+	transact := func(node *cluster.Node) call {
+		return func(ctx context.Context) {
+			scenarios.Must(node.Transact(ctx, func(tx *cluster.Tx) error {
+				tx.Get(path)
+				return tx.Put(path, time.Now().UnixNano())
+			}))
+		}
+	}
+	lock := func(node *cluster.Node) call {
+		mutex := scenarios.Must(recipe.NewMutex(node, path, 0))
+		return func(ctx context.Context) {
+			err := scenarios.Must(mutex.Lock(ctx)).Unlock(ctx)
+			if err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	together := func(calls ...call) call {
+		return func(ctx context.Context) {
+			var callers sync.WaitGroup
+			for _, next := range calls {
+				callers.Go(func() { next(ctx) })
+			}
+			callers.Wait()
+		}
+	}
+	// Each case returns the call to measure. Its background work ends with ctx.
+	for name, test := range map[string]struct {
+		want    float64
+		prepare func(ctx context.Context, node, other *cluster.Node) call
+	}{
+		"Set":      {1, func(_ context.Context, node, _ *cluster.Node) call { return set(node) }},
+		"Transact": {1, func(_ context.Context, node, _ *cluster.Node) call { return transact(node) }},
+		"Transact on both followers": {4, func(_ context.Context, node, other *cluster.Node) call {
+			return together(transact(node), transact(other))
+		}},
+		"Lock and Unlock": {2, func(_ context.Context, node, _ *cluster.Node) call { return lock(node) }},
+		"Lock and Unlock on both followers": {3, func(_ context.Context, node, other *cluster.Node) call {
+			return together(lock(node), lock(other))
+		}},
+		"event of the other follower's write": {1, func(ctx context.Context, node, other *cluster.Node) call {
+			events := make(chan struct{})
+			go func() {
+				for _, err := range node.Watch(ctx, scenarios.ParseQuery(t, `{"item":1}`)) {
+					if err == nil {
+						events <- struct{}{}
+					}
+				}
+			}()
+			<-events
+			return together(set(other), func(context.Context) { <-events })
+		}},
+		"job from Put to its start": {2, func(ctx context.Context, node, other *cluster.Node) call {
+			started := make(chan struct{})
+			workers := scenarios.Must(recipe.NewJobs[int](node, path, recipe.QueueConfig{}))
+			go workers.Work(ctx, 4, func(context.Context, *recipe.Job[int]) error { started <- struct{}{}; return nil })
+			jobs := scenarios.Must(recipe.NewJobs[int](other, path, recipe.QueueConfig{}))
+			return func(ctx context.Context) { scenarios.Must(jobs.Put(ctx, 1)); <-started }
+		}},
+		"Put, Take and Ack": {3, func(_ context.Context, node, _ *cluster.Node) call {
+			queue := scenarios.Must(recipe.NewQueue(node, path, recipe.QueueConfig{}))
+			return func(ctx context.Context) {
+				scenarios.Must(queue.Put(ctx, 1))
+				err := scenarios.Must(queue.Take(ctx)).Ack(ctx)
+				if err != nil {
+					t.Error(err)
+				}
+			}
+		}},
+		"Read beside writes": {1, func(ctx context.Context, node, other *cluster.Node) call {
+			for i := range 3 {
+				time.Sleep(linkRoundTrip / 3)
+				go func() {
+					for ctx.Err() == nil {
+						_, _ = other.Set(ctx, path, i) // it fails only at the end
+					}
+				}()
+			}
+			return func(ctx context.Context) { scenarios.Must(node.Read(ctx)) }
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+				c.SetLatency(linkRoundTrip, 0)
+				c.Advance(5 * time.Second) // until the heartbeats have measured the delay
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				measured := test.prepare(ctx, c.Node(c.Followers()[0]), c.Node(c.Followers()[1]))
+				times := make([]time.Duration, 21)
+				for i := range times {
+					began := time.Now()
+					measured(ctx)
+					times[i] = time.Since(began)
+					time.Sleep(linkRoundTrip / 7)
+				}
+				slices.Sort(times)
+				took := float64(times[len(times)/2]) / float64(linkRoundTrip)
+				t.Logf("the median call takes %.2f round trips, want at most %v", took, test.want)
+				if took > test.want+0.1 {
+					t.Fail()
 				}
 			})
 		})
