@@ -242,7 +242,10 @@ func (n *memberPart) probeCommits(ctx context.Context) {
 	defer backlog.End()
 	for began, last := time.Now(), uint64(0); ctx.Err() == nil; lifecycle.AwaitTick(ctx, readindex.ProbeInterval) {
 		backlog.Update(n.applied.State().Index, n.catchUpTarget())
-		if _, lagging := n.reads.Freshness.Age(); lagging || !n.leaders.HasLeader() {
+		// Slow commits also delay a read that needs an announced entry. That must not erase the verdict on the commits.
+		_, readsLag := n.reads.Freshness.Age()
+		_, commitsLag := n.commits.Age()
+		if readsLag && !commitsLag || !n.leaders.HasLeader() {
 			began, last = time.Now(), 0 // the member is not ready anyway, and its commit index is outdated
 		}
 		if n.raft.CommitIndex() >= min(last, n.raft.LastIndex()) {
