@@ -222,6 +222,24 @@ func TestNotificationWaitsForTheNextEntryDuringARun(t *testing.T) {
 	}
 }
 
+func TestNotifyNowDoesNotWaitDuringARun(t *testing.T) {
+	withLink(t, func(l *link) {
+		for i := range runLength + 3 {
+			time.Sleep(runGap / 2)
+			for l.write(0); len(l.requests) > 0; synctest.Wait() {
+				<-l.requests
+				l.responses <- raft.AppendEntriesResponse{Term: term, Success: true}
+			}
+			l.sender.NotifyNow(l.t.Context(), l.next-1, term)
+			synctest.Wait()
+			if len(l.requests) == 0 {
+				l.t.Errorf("write %d: the notification was not sent", i)
+			}
+		}
+		l.accept(fmt.Sprintf("%d+0 commit %[1]d", l.next-1))
+	})
+}
+
 func TestCommitIndexIsLimitedToTheLeadersDisk(t *testing.T) {
 	withLink(t, func(l *link) {
 		l.durable.Store(0)
