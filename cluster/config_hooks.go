@@ -77,7 +77,7 @@ type WriteTrace struct {
 	// ID identifies the write. It is zero if the write was never sent.
 	ID WriteID
 	// Queued is when the write was submitted, Sent when it was first sent to the
-	// leader, Committed when the leader reported the commit, and Applied when this
+	// leader, Committed when this node learned of the commit, and Applied when this
 	// node had applied it. A time is zero if that stage was not reached before the
 	// caller's context was done.
 	Queued, Sent, Committed, Applied time.Time
