@@ -117,9 +117,13 @@ func (c *earlyCluster) restartEarly() {
 	c.Kill(c.early)
 	c.Net.Release(c.early, c.leader)
 	c.begin(tree.Path{"next"})
-	c.Start(c.early)
+	c.writers.Go(func() { scenarios.Must(c.TryStart(c.T.Context(), c.early)) }) // it returns only after the commit
+	time.Sleep(linkRoundTrip / 4)
 	c.Disk(c.early).SetFlush(700 * time.Millisecond)
 	time.Sleep(200 * time.Millisecond)
+	if c.shows(c.leader) {
+		c.T.Fatal("the leader has committed the write before the reads")
+	}
 }
 
 func TestReadIncludesWhatAFollowerHasShown(t *testing.T) {
@@ -172,7 +176,15 @@ func TestReadIncludesWhatAFollowerHasShown(t *testing.T) {
 				afterwards(c)
 				c.Disk(c.other).SetFlush(0) // its current flush continues
 				time.AfterFunc(time.Second, func() { c.Net.Release(c.early, c.leader) })
-				c.mustRead(revision, c.Nodes)
+				running := map[string]*cluster.Node{}
+				for _, peer := range c.Peers {
+					node := c.Node(peer.ID)
+					if node != nil {
+						running[peer.ID] = node
+					}
+				}
+				c.mustRead(revision, running)
+				c.writers.Wait()
 				c.Converged()
 			})
 		})
@@ -278,15 +290,19 @@ func TestFollowerThatMakesRoomCanWriteAtOnce(t *testing.T) {
 			t.Fatalf("the write beyond the limit: %v", err)
 		}
 		c.SlowDisk(c.Followers()[1], 700*time.Millisecond)
-		// Only the acknowledgements are this small. The other connections of the link overtake them.
+		const ackFrameBytes = 33 // the link's other connections overtake such a frame
 		c.Network().Latency(c.Followers()[0], leader, func(size int) time.Duration {
-			if size < 32 {
+			if size == ackFrameBytes {
 				return 50 * time.Millisecond
 			}
 			return time.Millisecond
 		})
 		scenarios.Must(node.Remove(t.Context(), tree.Path{"full"}))
-		err = set(t.Context(), 0)
+		_, stale := c.Node(leader).Tree().Get(tree.Path{"full"})
+		if !stale {
+			t.Fatal("the leader has applied the removal before the next write")
+		}
+		err = set(t.Context(), -1) // a new key, so that it needs room
 		if err != nil {
 			t.Errorf("the write after the removal: %v", err)
 		}
