@@ -185,3 +185,22 @@ func neverStored(t *testing.T, cause error, fail func(disk *blockingStore)) {
 		}
 	})
 }
+
+// The leader announces what is reported as written, and a follower then applies it.
+func TestFailedWriteIsNotReportedAsWritten(t *testing.T) {
+	for failure, want := range map[error]bool{nil: true, errors.New("input/output error"): false} {
+		withParallelLog(t, func(t *testing.T, log *parallelLog, disk *blockingStore) {
+			written := false
+			log.onWritten = func(*raft.Log) { written = true }
+			err := log.StoreLogs(commands(2, 2))
+			if err != nil {
+				t.Fatal(err)
+			}
+			disk.let <- failure
+			synctest.Wait()
+			if written != want {
+				t.Errorf("after the result %v, the entry is reported as written: %t", failure, written)
+			}
+		})
+	}
+}

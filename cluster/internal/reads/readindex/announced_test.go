@@ -103,3 +103,19 @@ func TestReadSkipsOnlyWhatNoFollowerHasStored(t *testing.T) {
 		}
 	}
 }
+
+// A restarted member has applied nothing, but may have shown every entry in its log.
+func TestMemberReportsWhatItHasStored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reader, _ := newReader(t, "b", "abc", true)
+		response, err := reader.ServeStored(t.Context(), "a", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var term, last uint64
+		err = peer.DecodeNumbers(response, &term, &last)
+		if err != nil || term != 1 || last != commitIndex {
+			t.Errorf("ServeStored = term %d, index %d, %v; want 1 and %d", term, last, err, commitIndex)
+		}
+	})
+}
