@@ -150,6 +150,23 @@ func TestReadIncludesWhatAFollowerHasShown(t *testing.T) {
 			delete(c.Disks, c.early)
 			c.Start(c.early)
 		},
+		"leader lost its disk": func(c *earlyCluster) {
+			c.Kill(c.other) // before it has stored the entry
+			c.Kill(c.leader)
+			c.Net.Release(c.early, c.leader)
+			delete(c.Disks, c.leader)
+			c.Disk(c.other).SetFlush(0)
+			c.Start(c.other)
+			c.Start(c.leader)
+		},
+		"two voters": func(c *earlyCluster) {
+			testhook.ComponentsOf(c.Node(c.leader)).Raft.DemoteVoter(raft.ServerID(c.other), 0, 0)
+			c.begin(tree.Path{"next"})
+		},
+		"four voters": func(c *earlyCluster) {
+			testhook.ComponentsOf(c.Node(c.leader)).Raft.AddVoter("d", "d:7000", 0, 0)
+			c.begin(tree.Path{"next"})
+		},
 		"leader died": func(c *earlyCluster) {
 			c.Kill(c.other) // before it has stored the entry
 			c.Kill(c.leader)
@@ -215,6 +232,32 @@ func TestMirrorsAndNonVotersReadWhatAFollowerHasShown(t *testing.T) {
 		}
 		time.AfterFunc(time.Second, func() { c.Net.Release(c.early, c.leader) })
 		c.mustRead(c.Node(c.early).Tree().Revision(), nodes)
+	})
+}
+
+// The deposed leader has announced more entries than its successor appends, and its messages arrive late.
+func TestReplacedAnnouncementIsNotApplied(t *testing.T) {
+	runEarly(t, 3, nil, func(t *testing.T, c *earlyCluster) {
+		c.Net.Hold(c.leader, c.early)
+		c.Net.Hold(c.leader, c.other)
+		deposed := testhook.ComponentsOf(c.Node(c.leader)).Raft
+		for range 20 {
+			deposed.Apply(fsm.EncodeEntry([][]byte{fsm.EncodeTick(0)}), 0)
+		}
+		time.Sleep(linkRoundTrip)
+		announced := deposed.LastIndex()
+		ctx := testcluster.Within(t, time.Minute)
+		scenarios.Must(c.Node(c.early).Set(ctx, shownPath, true))
+		c.Net.Release(c.leader, c.early)
+		c.Net.Release(c.leader, c.other)
+		c.mustRead(c.Node(c.early).Tree().Revision(), c.Nodes)
+		for id, node := range c.Nodes {
+			applied := node.Status().AppliedIndex
+			if applied >= announced {
+				t.Errorf("%s has applied entry %d; the deposed leader's last was %d", id, applied, announced)
+			}
+		}
+		c.Converged()
 	})
 }
 
