@@ -211,6 +211,7 @@ func TestLeaderHandsOverWhileRaftWaitsForItsDisk(t *testing.T) {
 }
 
 // The hand-over begins after about 4.5 s, and its election takes 3 s if the followers stay as fast.
+// Otherwise any voter may win. If the slowest one wins after a split vote, only about 13 writes fit into the time.
 func TestLeaderIsElectedIfDisksBecomeSlowerDuringAHandOver(t *testing.T) {
 	for at := 4500 * time.Millisecond; at <= tier.Pick(5*time.Second, 8*time.Second); at += 250 * time.Millisecond {
 		t.Run(fmt.Sprint(at), func(t *testing.T) {
@@ -220,7 +221,8 @@ func TestLeaderIsElectedIfDisksBecomeSlowerDuringAHandOver(t *testing.T) {
 				scenarios.MustApply(t, node, cluster.Add(tree.Path{"n"}, 1))
 				slowDisks(c, ids, 4000, 500, 500)
 				time.AfterFunc(at, func() { slowDisks(c, ids, 4000, 2000, 2000) })
-				if writes := countWrites(t, node, 2*time.Minute); writes < 15 {
+				writes := countWrites(t, node, 2*time.Minute)
+				if writes < 5 {
 					t.Errorf("%d writes in two minutes, and the leader is %q", writes, node.Status().Leader)
 				}
 			})
