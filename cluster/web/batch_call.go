@@ -11,12 +11,16 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/httpapi/permit"
+	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/tree"
 )
 
 // resultDelay is how long a result may wait for the others of its batch. The calls that share a commit or a read
 // end at almost the same time, and a packet for each would cost what the batch has saved.
 const resultDelay = time.Millisecond
+
+// resultsOpening is the first line of api.BatchResults.
+const resultsOpening, noResults = "{\"results\":[\n", resultsOpening + "]}\n"
 
 // batch is what the calls of a batch share.
 type batch struct {
@@ -26,6 +30,8 @@ type batch struct {
 	}
 	// timeout is that of the calls that have none of their own.
 	timeout time.Duration
+	// keyed is nil unless the batch has an idempotency key. It ends with the timeout, and is the parent of the calls' contexts.
+	keyed context.Context
 	// ended has capacity for all calls. complete is closed when all are in it, which pending counts down to.
 	ended    chan *batchedCall
 	pending  atomic.Int32
@@ -81,7 +87,7 @@ func (b *batch) sendResults(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", jsonType)
 	w.Header().Set("Cache-Control", "no-store, no-transform") // compressing middleware would buffer the results
 	w.Header().Set("X-Accel-Buffering", "no")
-	text := append(make([]byte, 0, bufferBytes/4), "{\"results\":[\n"...)
+	text := append(make([]byte, 0, bufferBytes/4), resultsOpening...)
 	for sent := 0; sent < calls; text = text[:0] {
 		first := sent == 0
 		sent++
@@ -114,6 +120,12 @@ type batchedCall struct {
 	batch   *batch
 	index   int
 	request *http.Request
+	// text is the body of request.
+	text string
+	// key is zero unless the batch has an idempotency key. The request's context has a copy, which counts the call's writes.
+	key idempotency.Request
+	// final is api.BatchResult.Final.
+	final bool
 	// header is discarded.
 	header http.Header
 	status int
@@ -167,6 +179,9 @@ func (b *batchedCall) appendResult(text []byte, last bool) []byte {
 	}
 	text = strconv.AppendInt(append(text, `{"call":`...), int64(b.index), 10)
 	text = strconv.AppendInt(append(text, `,"status":`...), int64(b.status), 10)
+	if b.final {
+		text = append(text, `,"final":true`...)
+	}
 	text = append(append(text, `,"body":`...), body...)
 	if last {
 		return append(text, "}\n]}\n"...)

@@ -109,6 +109,44 @@ func TestCallInABatchGetsTheResponseOfASingleRequest(t *testing.T) {
 	})
 }
 
+func TestKeyOfABatchCoversEachWrite(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node := c.Node("a")
+		h := web.Handler(node, web.Config{Batches: true, Authorize: func(r *http.Request) (web.Rights, error) {
+			web.SetAuthor(r, r.Header.Get("User"))
+			return func(web.Right, tree.Path) bool { return true }, nil
+		}})
+		add, large := batchCall(`POST /v1/transaction {"then":[{"add":"n","value":1}]}`), batchCall(`PUT /v1/state/large ["`+strings.Repeat("x", 20<<10)+`"]`)
+		small, other := batchCall("PUT /v1/state/small \uFEFF[1]"), batchCall("PUT /v1/state/small [2]")
+		for _, step := range []struct {
+			name, user string
+			batch      api.Batch
+			statuses   []int
+			// sum is the value of n afterwards.
+			sum int64
+		}{
+			{"a skipped write", "anna", api.Batch{Calls: []api.BatchCall{add, add, small, large}, Skip: []int{1}}, []int{200, 200, 200}, 1},
+			{"the whole batch", "anna", api.Batch{Calls: []api.BatchCall{add, add, small, large}}, []int{200, 200, 200, 200}, 2},
+			{"a repetition", "anna", api.Batch{Calls: []api.BatchCall{add, add, small, large}, RetrySince: new(uint64)}, []int{200, 200, 200, 200}, 2},
+			{"another write", "anna", api.Batch{Calls: []api.BatchCall{add, add, other}, RetrySince: new(uint64)}, []int{200, 200, 422}, 2},
+			{"all are skipped", "bert", api.Batch{Calls: []api.BatchCall{add}, Skip: []int{0}}, nil, 2},
+			{"another caller", "bert", api.Batch{Calls: []api.BatchCall{add}}, []int{200}, 3},
+			{"a revision of another cluster", "carl", api.Batch{Calls: []api.BatchCall{add, batchCall("PUT /v1/state/a {")}, RetrySince: new(uint64(99))}, []int{504, 400}, 3},
+		} {
+			step.batch.IdempotencyKey = "key"
+			body, _ := json.Marshal(step.batch)
+			r := httptest.NewRequest("POST", api.BatchRoute, strings.NewReader(string(body)))
+			r.Header.Set("User", step.user)
+			results := batchResults(t, h, r)
+			n, _ := node.Tree().Get(tree.Path{"n"})
+			if !slices.EqualFunc(results, step.statuses, func(r api.BatchResult, status int) bool { return r.Status == status && !r.Final }) || n.Value().Int() != step.sum {
+				text, _ := json.Marshal(results)
+				t.Errorf("%s: the sum is %v after %s; want %d, the statuses %v and no final result", step.name, n.Value(), text, step.sum, step.statuses)
+			}
+		}
+	})
+}
+
 func TestInvalidBatchMakesNoCall(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		h := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone, Batches: true})
@@ -120,8 +158,14 @@ func TestInvalidBatchMakesNoCall(t *testing.T) {
 			detail       string
 		}{
 			{body: `{"calls":[]}`, status: 400, detail: "at least one call"},
-			{body: "[" + valid + "]", status: 400, detail: "only field"},
-			{body: `{"calls":[` + valid + `],"atomic":true}`, status: 400, detail: "only field"},
+			{body: "[" + valid + "]", status: 400, detail: "expected an object"},
+			{body: `{"calls":[` + valid + `],"atomic":true}`, status: 400, detail: "atomic"},
+			{body: `{"calls":[` + valid + `],"retry_since":1}`, status: 400, detail: "needs the field"},
+			{body: `{"calls":[` + valid + `],"idempotency_key":""}`, status: 400, detail: "1 to 255 bytes"},
+			{body: `{"calls":[` + valid + `],"idempotency_key":"k","first_since":-1}`, status: 400, detail: "not a revision"},
+			{body: `{"calls":[` + valid + `],"skip":[1]}`, status: 400, detail: "not the index"},
+			{body: `{"calls":[` + valid + `,{"method":"GET","url":"/v1/state/a"}],"idempotency_key":"k"}`, status: 400, detail: "only writes"},
+			{body: `{"calls":[` + valid + `,{"method":"DELETE","url":"/v1/state/a","idempotency_key":"l"}],"idempotency_key":"k"}`, status: 400, detail: "only writes"},
 			{body: with(valid) + "x", status: 400, detail: "line 1"},
 			{body: with(`1`), status: 400, detail: "call 1"},
 			{body: with(`{"url":"/v1/state/a"}`), status: 400, detail: "method"},

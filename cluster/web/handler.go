@@ -239,7 +239,7 @@ func (h *handler) respond(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 		writeProblem(w, err)
 	case err != nil:
-		writeProblem(w, err)
+		writeProblem(w, h.finishRefusal(w, err))
 	}
 }
 
@@ -313,6 +313,9 @@ func (h *handler) serveAuthorized(c *call, endpoint endpoint, writes bool) error
 	}
 	if c.batch != nil && r.Method == http.MethodGet && c.batch.hasRead() {
 		// Such a read cannot wait, so it needs no timer, and the batch has reserved its memory.
+		return h.serveAdmitted(r.Context(), c, endpoint)
+	}
+	if c.takeSmallWrite() {
 		return h.serveAdmitted(r.Context(), c, endpoint)
 	}
 	c.memory, c.r = h.gate.Begin(w, r)

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
@@ -124,7 +124,11 @@ func (h *handler) write(ctx context.Context, c *call, status int, operation clus
 	if err != nil {
 		return err
 	}
-	return respond(c.w, status, api.WriteResult{Revision: result.Revision})
+	// This is api.WriteResult, at a fraction of the cost of encoding/json.
+	text := append(strconv.AppendUint(append(make([]byte, 0, 40), `{"revision":`...), result.Revision, 10), "}\n"...)
+	writeHeader(c.w, status, jsonType, len(text))
+	_, _ = c.w.Write(text)
+	return nil
 }
 
 // writeOptions returns the conditions and the lifetime operations that a request adds to its write.

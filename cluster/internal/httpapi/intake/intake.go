@@ -159,6 +159,13 @@ const (
 	valueBytes = 96
 )
 
+// BodyMemory returns the memory for parsing and writing the UTF-8 text of a body.
+func BodyMemory(text []byte) int64 {
+	counter := valueCounter{values: 1}
+	counter.add(text)
+	return textCopies*int64(len(text)) + valueBytes*counter.values
+}
+
 // ReadBody reads JSON text from r to its end, and reserves the memory for parsing and writing
 // it. It reserves as the bytes arrive, so a stalled client holds little. length is the expected
 // size, or -1. ReadBody waits for memory until ctx is done, and then fails with [cluster.ErrBusy].

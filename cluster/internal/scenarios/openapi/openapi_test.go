@@ -163,6 +163,7 @@ func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
 				{"keep-while": "n", "keeper": "users"}, {"on-leave": "s", "make": [{"delete": "n"}]}],
 			"else": []}`)
 		d.send(200, "POST", "/v1/batch", `{"calls": [{"method": "GET", "url": "/v1/state/n"}, {"method": "PUT", "url": "/v1/state/n", "body": "7", "if_match": "1"}]}`)
+		d.send(200, "POST", "/v1/batch", `{"calls": [{"method": "PUT", "url": "/v1/state/n", "body": "{"}], "idempotency_key": "k", "retry_since": 0, "skip": []}`)
 		d.send(400, "POST", "/v1/batch", `{"calls": [{"method": "PUT", "url": "/v1/state/n", "body": 7}]}`)
 		d.send(412, "POST", "/v1/transaction", `{"if": [{"equals": "n", "value": 7}]}`)
 		for _, invalid := range []string{`{"add": "n"}`, `{"remove": "n", "value": 1}`, `{"remove": "n", "delete": "n"}`, `{"remove": 1}`, `{"expire": "n", "ttl": 1}`} {

@@ -7,9 +7,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"hash"
 	"math"
+	"strconv"
 
 	"example.com/gstate/fsm"
 )
@@ -64,7 +64,9 @@ func (r Request) Lookup() *Request {
 
 // ID returns a hash that identifies the next write of r.
 func (r *Request) ID() [16]byte {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", r.Caller, r.Key, r.writes))
+	text := append(strconv.AppendQuote(make([]byte, 0, 256), r.Caller), ' ')
+	text = append(strconv.AppendQuote(text, r.Key), ' ')
+	sum := sha256.Sum256(strconv.AppendInt(text, int64(r.writes), 10))
 	return [16]byte(sum[:])
 }
 
