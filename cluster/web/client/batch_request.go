@@ -4,13 +4,13 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"example.com/gstate/cluster/web/api"
 )
@@ -33,11 +33,13 @@ type batch struct {
 type batchedCall struct {
 	// settled is set by the delivery of the result or by a caller that gives up, whichever comes first.
 	settled atomic.Bool
-	// done is closed when response or err is set.
+	// done is closed when the result is set. That is err, or else response for a read and body.text for a write.
 	done     chan struct{}
-	response http.Response
+	response *http.Response
 	body     batchedBody
 	err      error
+	// base is the node that the result of a write is from.
+	base string
 }
 
 // batchedBody is the body of a call's response. Most readers take text instead of copying it.
@@ -51,7 +53,7 @@ func (*batchedBody) Close() error { return nil }
 
 // newBatch returns a batch whose calls will have about size bytes.
 func newBatch(size int) *batch {
-	b := &batch{body: append(make([]byte, 0, min(size+size/8, api.MaxBatchBytes)), `{"calls":[`...)}
+	b := &batch{body: append(make([]byte, 0, min(size+size/8+closingBytes, api.MaxBatchBytes)), `{"calls":[`...)}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b
 }
@@ -66,32 +68,41 @@ func (b *batch) add(encoded []byte) *batchedCall {
 	return call
 }
 
-// send sends r, in a batch if other calls begin at the same moment, and waits for the response headers. The error
-// is a *dialError if no part of the request left this process, and otherwise a *lostError.
-func (c *Client) send(ctx context.Context, base string, r request, budget time.Duration) (*http.Response, error) {
-	if c.batches == nil || !r.isBatchable() || ctx.Err() != nil {
-		return c.sendAlone(ctx, base, r, budget)
+// encodeCall returns r as an api.BatchCall, or nil if it does not fit in a batch. timeout is that parameter, or empty.
+func (r *request) encodeCall(timeout string) []byte {
+	target := r.path
+	switch query := r.query.Encode(); {
+	case query != "" && timeout != "":
+		target += "?" + query + "&timeout=" + url.QueryEscape(timeout)
+	case query != "":
+		target += "?" + query
+	case timeout != "":
+		target += "?timeout=" + url.QueryEscape(timeout)
 	}
-	key := laneKey{base: base, token: c.token, write: r.write, linearizable: r.query.Get("read") == "linearizable"}
-	l, shared := c.batches.enter(key)
-	defer c.batches.leave(key, l)
-	if shared {
-		began := time.Now()
-		response, err := c.sendBatched(ctx, key, l, &r, budget)
-		if err != errAlone {
-			return response, err
-		}
-		budget -= time.Since(began)
+	text, valid := make([]byte, 0, 64+len(target)+len(r.body)+len(r.body)/4), true
+	field := func(label, value string) {
+		var err error
+		text, err = jsontext.AppendQuote(append(text, label...), value)
+		valid = valid && err == nil
 	}
-	return c.sendAlone(ctx, base, r, budget)
+	field(`{"method":`, r.method)
+	field(`,"url":`, target)
+	if match := r.header.Get("If-Match"); match != "" {
+		field(`,"if_match":`, match)
+	}
+	if len(r.body) > 0 {
+		field(`,"body":`, string(r.body))
+	}
+	if !valid || len(text) >= maxBatchedBytes {
+		return nil
+	}
+	return append(text, '}')
 }
 
-// sendBatched is like send, but returns errAlone instead of making a request for r alone.
-func (c *Client) sendBatched(ctx context.Context, key laneKey, l *lane, r *request, budget time.Duration) (*http.Response, error) {
-	encoded, err := json.Marshal(api.BatchCall{
-		Method: r.method, URL: r.url("", budget), IdempotencyKey: r.key, IfMatch: r.header.Get("If-Match"), Body: string(r.body),
-	})
-	if err != nil || len(encoded) > maxBatchedBytes {
+// share puts an encoded call into a batch of the lane l, and waits for its result. If it opens the batch, it starts send,
+// which must give each call a result. The error is errAlone if no other call has joined, or encoded is nil.
+func (c *Client) share(ctx context.Context, key laneKey, l *lane, encoded []byte, send func(*batch)) (*batchedCall, error) {
+	if encoded == nil {
 		return nil, errAlone
 	}
 	b, call, opened := c.batches.join(key, l, encoded)
@@ -100,7 +111,10 @@ func (c *Client) sendBatched(ctx context.Context, key laneKey, l *lane, r *reque
 		return nil, errAlone
 	}
 	if opened {
-		go c.exchange(key, l, b)
+		go func() {
+			defer b.cancel()
+			send(b)
+		}()
 	}
 	select {
 	case <-call.done:
@@ -109,48 +123,21 @@ func (c *Client) sendBatched(ctx context.Context, key laneKey, l *lane, r *reque
 			if b.awaited.Add(-1) == 0 {
 				b.cancel()
 			}
-			return nil, &lostError{base: key.base, write: r.write, err: context.Cause(ctx)}
+			return nil, &lostError{base: key.base, write: key.write, err: context.Cause(ctx)}
 		}
 		<-call.done
 	}
-	if call.err != nil {
-		return nil, call.err
-	}
 	c.batches.countWaking(l, -1)
-	if !r.write && call.response.StatusCode == http.StatusRequestEntityTooLarge {
-		c.batches.suspend(key) // or each read of a large item would take two requests
-		return nil, errAlone
-	}
-	return &call.response, nil
+	return call, nil
 }
 
-// exchange sends b, and gives each of its calls a result.
-func (c *Client) exchange(key laneKey, l *lane, b *batch) {
-	defer b.cancel()
-	r := request{method: http.MethodPost, path: api.BatchRoute, body: append(b.body, "]}"...), write: key.write, hedged: !key.write}
-	if key.write {
-		r.header = http.Header{api.RequireKeyHeader: {"true"}}
-	}
-	response, err := c.openOnce(b.ctx, key.base, r, api.DefaultTimeout)
-	if err == nil {
-		err = b.receive(response, func(n int) { c.batches.countWaking(l, n) })
-		response.Body.Close()
-		if err == nil {
-			return
-		}
-		err = &lostError{base: key.base, write: key.write, err: err}
-	}
-	if b.ctx.Err() == nil && !errors.Is(err, ErrNotSent) {
-		c.batches.suspend(key)
-		if !errors.Is(err, ErrOutcomeUnknown) {
-			err = errAlone
-		}
-	}
-	for _, call := range b.calls {
-		if b.settle(call) {
-			call.err = err
-			close(call.done)
-		}
+// wake lets the callers of calls in b return, whose results must be set. It modifies calls.
+func (c *Client) wake(l *lane, b *batch, calls []*batchedCall) {
+	// A settled call can no longer give up, so nothing may block from here on.
+	calls = slices.DeleteFunc(calls, func(call *batchedCall) bool { return !b.settle(call) })
+	c.batches.countWaking(l, len(calls))
+	for _, call := range calls {
+		close(call.done)
 	}
 }
 
@@ -165,57 +152,62 @@ func (b *batch) settle(call *batchedCall) bool {
 
 var errNotBatchResults = errors.New("the response to a batch is incomplete or not that of a gstate node")
 
-// receive delivers the results in response as they arrive, and passes their number to waking before it wakes
-// their callers. It returns nil only if every call that still has a caller has had a result.
-func (b *batch) receive(response *http.Response, waking func(n int)) error {
-	ready := make([]*batchedCall, 0, len(b.calls))
-	deliver := func() {
-		// A settled call can no longer give up, so nothing may block from here on.
-		ready = slices.DeleteFunc(ready, func(call *batchedCall) bool { return !b.settle(call) })
-		waking(len(ready))
-		for _, call := range ready {
-			close(call.done)
+// batchResult is an api.BatchResult whose body ends with a line break, as that of a response does.
+type batchResult struct {
+	index, status int
+	final         bool
+	body          []byte
+}
+
+// receive reads the results in response as they arrive. awaits reports for each call of b whether response is to have its
+// result, and receive clears the entry when it passes the result to accept. If accept returns true, receive wakes the call's caller.
+// The error is nil if every result has arrived, or no call has a caller any more.
+func (c *Client) receive(l *lane, b *batch, response *http.Response, awaits []bool, accept func(batchResult) bool) error {
+	defer response.Body.Close()
+	ready, left := make([]*batchedCall, 0, len(awaits)), 0
+	for _, awaited := range awaits {
+		if awaited {
+			left++
 		}
-		ready = ready[:0]
 	}
-	defer deliver()
+	defer func() { c.wake(l, b, ready) }()
 	lines := bufio.NewReaderSize(io.LimitReader(response.Body, maxProblemBytes), int(min(max(response.ContentLength, 2<<10), 32<<10)))
 	line, err := lines.ReadBytes('\n')
-	if err != nil || string(line) != "{\"results\":[\n" {
+	if err != nil || string(line) != resultsOpening {
 		return errors.Join(errNotBatchResults, err)
 	}
-	var seen [api.MaxBatchCalls]bool
-	for left := len(b.calls) - 1; left >= 0; left-- {
+	for ; left > 0; left-- {
 		arrived, _ := lines.Peek(lines.Buffered())
 		if bytes.IndexByte(arrived, '\n') < 0 { // the next read may block
-			deliver()
+			c.wake(l, b, ready)
+			ready = ready[:0]
 			if b.awaited.Load() == 0 {
 				return nil // the callers of the others have given up
 			}
 		}
 		line, err = lines.ReadBytes('\n')
-		index, status, body, ok := parseResult(line)
-		if err != nil || !ok || index >= uint64(len(b.calls)) || seen[index] {
+		result, ok := parseResult(line)
+		if err != nil || !ok || result.index >= len(awaits) || !awaits[result.index] {
 			return errors.Join(errNotBatchResults, err)
 		}
-		seen[index] = true
-		if left == 0 {
-			_, _ = io.Copy(io.Discard, lines) // the connection can then be reused
+		awaits[result.index] = false
+		if accept(result) {
+			ready = append(ready, b.calls[result.index])
 		}
-		call := b.calls[index]
-		call.body.text = body
-		call.body.Reset(body)
-		call.response = http.Response{StatusCode: int(status), Header: response.Header, Body: &call.body}
-		ready = append(ready, call)
 	}
+	_, _ = io.Copy(io.Discard, lines) // the connection can then be reused
 	return nil
 }
 
-// parseResult parses the line of an api.BatchResult. body is a part of line, and ends with a line break as a response does.
-func parseResult(line []byte) (index, status uint64, body []byte, ok bool) {
+// resultsOpening is the first line of api.BatchResults.
+const resultsOpening = "{\"results\":[\n"
+
+// parseResult parses the line of an api.BatchResult. The result's body is a part of line.
+func parseResult(line []byte) (_ batchResult, ok bool) {
 	head, body, hasBody := bytes.Cut(line, []byte(`,"body":`))
+	head, final := bytes.CutSuffix(head, []byte(`,"final":true`))
 	head, status, hasStatus := cutNumber(head, `,"status":`)
 	head, index, hasIndex := cutNumber(head, `{"call":`)
 	body, closed := bytes.CutSuffix(bytes.TrimRight(body, ",\n"), []byte("}"))
-	return index, status, append(body, '\n'), hasBody && hasStatus && hasIndex && closed && len(head) == 0
+	return batchResult{int(index), int(status), final, append(body, '\n')}, hasBody && hasStatus && hasIndex && closed && len(head) == 0 && index < api.MaxBatchCalls
 }

@@ -31,8 +31,9 @@ func BenchmarkCalls(b *testing.B) {
 		// In each round, every caller makes this number of calls.
 		callers, calls int
 	}{
-		{"write", write, false, 20, 100},
-		{"read", read, false, 20, 100},
+		{"write", write, false, 64, 100},
+		{"read", read, false, 64, 100},
+		{"lone-write", write, false, 1, 100},
 		{"tls-burst", write, true, 500, 1},
 	} {
 		b.Run(load.name, func(b *testing.B) {

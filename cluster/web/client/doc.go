@@ -37,12 +37,14 @@
 // # Batches
 //
 // Calls that begin at the same moment share one request to /v1/batch, so concurrent callers should share
-// a Client. That applies to Get, the writes of items and Transact, if the call has at most 4 KiB and names no
-// revision to read. No call waits for a timer or for another call, and each has its own result. A write whose
-// context ends while it is in a batch fails with [ErrOutcomeUnknown], and the node may still apply it until its
-// timeout. A service that embeds the API refuses batches unless it sets web.Config.Batches. If a node or a proxy
-// refuses a batch, the client sends each call by itself for 10 seconds. It also does so while other work keeps
-// the CPUs of its process so busy that collecting a batch is slow.
+// a Client. That applies to Get, the writes of items and Transact, if the call has at most 4 KiB, names no
+// revision to read and has no [IdempotencyKey]. No call waits for a timer or for another call, and each has its own
+// permissions and result. A write whose context ends while it is in a batch fails with [ErrOutcomeUnknown], and the
+// node may still apply it until its timeout.
+//
+// A service that embeds the API refuses batches unless it sets web.Config.Batches, and writes share a request only
+// from feature level 10. If a node or a proxy refuses a batch, the client sends each call by itself for 10 seconds.
+// It also does so while other work keeps the CPUs of its process so busy that collecting a batch is slow.
 //
 // # Consistency
 //

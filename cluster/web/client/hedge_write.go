@@ -19,9 +19,9 @@ import (
 const largeWriteBytes = 64 << 10
 
 // isOneCommand reports whether one log command decides the result of r, so that concurrent attempts
-// with the same key agree even on a rejection.
+// with the same key agree even on a rejection. For a batch, that holds for each write.
 func (r request) isOneCommand() bool {
-	return r.path == "/v1/transaction" || r.path == itemRoute || strings.HasPrefix(r.path+"/", api.StateRoot+"/")
+	return r.batch != nil || r.path == "/v1/transaction" || r.path == itemRoute || strings.HasPrefix(r.path+"/", api.StateRoot+"/")
 }
 
 // mayOverlap reports whether two attempts of the write r may run at once. A queue's take ignores
