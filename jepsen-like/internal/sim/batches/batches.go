@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/jepsen-like/internal/check/cycles"
 	"example.com/gstate/jepsen-like/internal/faults/nemesis"
@@ -26,6 +27,10 @@ const (
 	maxBurst = 12
 	// hotLists lists are in use at a time. One is replaced after every callsOfList calls, so that reads stay small.
 	hotLists, callsOfList = 4, 30
+	// guardedTTL marks the writes of which one authorization in refuseEvery fails. It outlasts every run.
+	guardedTTL, refuseEvery = 1000 * time.Hour, 4
+	// permissionsClient is like diceClient, for those failures.
+	permissionsClient = diceClient - 1
 )
 
 // Workload is the workload in which all callers share one Go client.
@@ -49,8 +54,20 @@ func (w *Workload) Equip(f *world.Fleet, _ http.RoundTripper) ([]nemesis.Nemesis
 	for _, id := range f.NodeIDs() {
 		w.config.Addresses = append(w.config.Addresses, f.Addresses()[id])
 	}
+	f.Authorize = map[string]func(*http.Request) (web.Rights, error){}
+	for _, id := range f.NodeIDs()[1:] { // a function that is not a policy makes each write wait for a read
+		f.Authorize[id] = refuseAtRandom(f.NewClient(permissionsClient).Fork())
+	}
 	w.revisions = map[int]uint64{}
 	return nil, f.StoreFor(world.DiskFaults(f))
+}
+
+// refuseAtRandom returns a function for web.Config.Authorize that sometimes refuses a guarded write.
+func refuseAtRandom(dice *world.Client) func(*http.Request) (web.Rights, error) {
+	return func(r *http.Request) (web.Rights, error) {
+		refused := r.URL.Query().Get("ttl") == guardedTTL.String() && dice.Random.IntN(refuseEvery) == 0
+		return func(web.Right, tree.Path) bool { return !refused }, nil
+	}
 }
 
 // Step implements world.Workload. It ignores the node, because the client chooses one.
@@ -62,7 +79,7 @@ func (w *Workload) Step(c *world.Client, _ world.Node) {
 			c.Find("the client's configuration was rejected: %v", err)
 			break
 		}
-		calls := []func(context.Context){k.insert, k.add, k.appendTwice, k.extend, func(ctx context.Context) { k.read(ctx) }}
+		calls := []func(context.Context){k.insert, k.insertGuarded, k.insertMalformed, k.add, k.appendTwice, k.extend, func(ctx context.Context) { k.read(ctx) }}
 		run := calls[c.Pick("call", len(calls))]
 		ctx, cancel := c.Timeout()
 		burst.Go(func() {
@@ -104,21 +121,33 @@ func pathOf(key string) tree.Path { return tree.Path{"batches", key} }
 
 // insert creates the call's own item. Applied twice, it would be rejected although it has succeeded.
 func (k call) insert(ctx context.Context) {
-	k.writeOwn(func() (uint64, error) { return k.client.Insert(ctx, pathOf(ownKey(k.number)), 1) })
+	k.writeOwn(nil, func() (uint64, error) { return k.client.Insert(ctx, pathOf(ownKey(k.number)), 1) })
+}
+
+// insertGuarded is like insert, but one attempt may be permitted and another refused.
+func (k call) insertGuarded(ctx context.Context) {
+	k.writeOwn(client.ErrForbidden, func() (uint64, error) {
+		return k.client.Insert(ctx, pathOf(ownKey(k.number)), 1, client.TTL(guardedTTL))
+	})
+}
+
+// insertMalformed makes a write that every attempt refuses, and that must not affect the others of its batch.
+func (k call) insertMalformed(ctx context.Context) {
+	k.writeOwn(client.ErrInvalid, func() (uint64, error) { return k.client.Insert(ctx, pathOf(ownKey(k.number)), json.RawMessage("1}")) })
 }
 
 // add increments the call's own item.
 func (k call) add(ctx context.Context) {
-	k.writeOwn(func() (uint64, error) {
+	k.writeOwn(nil, func() (uint64, error) {
 		result, err := k.client.Transact(ctx, client.Transaction{Then: []client.Op{client.Add(pathOf(ownKey(k.number)), 1)}})
 		return result.Revision, err
 	})
 }
 
-func (k call) writeOwn(write func() (uint64, error)) {
+func (k call) writeOwn(rejection error, write func() (uint64, error)) {
 	began := k.caller.Now()
 	revision, err := write()
-	k.record(began, err, nil, cycles.Append(ownKey(k.number), k.number))
+	k.record(began, err, rejection, cycles.Append(ownKey(k.number), k.number))
 	if err == nil {
 		k.mu.Lock()
 		defer k.mu.Unlock()
@@ -234,5 +263,6 @@ func (w *Workload) Check() (findings []string, done int) {
 // Coverage implements world.Covered. Without a lost batch of writes, the run has not tested their repetition.
 func (w *Workload) Coverage() (summary string, enough bool) {
 	lost := w.network.lost.Load()
-	return fmt.Sprintf("%d batches of writes were sent, and the responses to %d were lost", w.network.sent.Load(), lost), lost > 0
+	return fmt.Sprintf("%d batches of writes were sent, and the responses to %d were lost; %d refusals were made final",
+		w.network.sent.Load(), lost, w.network.final.Load()), lost > 0
 }

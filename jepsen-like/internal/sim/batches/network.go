@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"regexp"
 	"sync/atomic"
 
 	"example.com/gstate/cluster/web/api"
@@ -19,11 +20,15 @@ const faultEvery, maxDelay = 20, clientTimeout / 2
 // diceClient is the number of the client whose random source draws the faults. No caller has it.
 const diceClient = 499
 
+// writeCall matches a write in a batch.
+var writeCall = regexp.MustCompile(`"method":"(PUT|POST)"`)
+
 // network disturbs the responses to the client. The client sends batches only through an *http.Transport,
 // so the faults are in its connections.
 type network struct {
-	// sent counts the batches of writes, and lost those of which a fault has discarded a result.
-	sent, lost atomic.Int64
+	// sent counts the attempts of batches of writes, and lost those of which a fault has discarded a result.
+	// final counts the refusals that a node has made final.
+	sent, lost, final atomic.Int64
 }
 
 // transport returns a transport whose connections have faults.
@@ -57,7 +62,7 @@ type faultyConn struct {
 func (c *faultyConn) Write(p []byte) (int, error) {
 	line, _, _ := bytes.Cut(p, []byte("\r\n"))
 	if bytes.HasSuffix(line, []byte(" HTTP/1.1")) {
-		writes := bytes.Contains(line, []byte(api.BatchRoute)) && bytes.Contains(p, []byte(api.RequireKeyHeader))
+		writes := bytes.Contains(line, []byte(api.BatchRoute)) && writeCall.Match(p)
 		c.writes.Store(writes)
 		if writes {
 			c.network.sent.Add(1)
@@ -71,6 +76,7 @@ func (c *faultyConn) Read(p []byte) (int, error) {
 	if n == 0 {
 		return n, err
 	}
+	c.network.final.Add(int64(bytes.Count(p[:n], []byte(`"final":true`))))
 	switch c.dice.Random.IntN(faultEvery) {
 	case 0:
 		return c.cut(p[:n], 0)

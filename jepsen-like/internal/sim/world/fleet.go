@@ -34,6 +34,8 @@ type Fleet struct {
 	*World
 	// Plant wraps a node with an injected bug.
 	Plant func(*cluster.Node) web.Backend
+	// Authorize has the web.Config.Authorize of the nodes that do not permit everything.
+	Authorize map[string]func(*http.Request) (web.Rights, error)
 	// Stores are the simulated disks. It is nil if the nodes store in memory.
 	Stores map[string]*disks.Disk
 	// clocks are the nodes' own clocks, unless noClocks says why they share one.
@@ -199,7 +201,11 @@ func (f *Fleet) begin(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Handler: web.Handler(f.Plant(node), web.Config{Authorize: policy.Everyone, Batches: true})}
+	config := web.Config{Authorize: f.Authorize[id], Batches: true}
+	if config.Authorize == nil {
+		config.Authorize = policy.Everyone
+	}
+	server := &http.Server{Handler: web.Handler(f.Plant(node), config)}
 	f.state.Lock()
 	f.state.servers[id] = server
 	f.state.starts[id]++
