@@ -30,8 +30,8 @@ type batch struct {
 	}
 	// timeout is that of the calls that have none of their own.
 	timeout time.Duration
-	// keyed is nil unless the batch has an idempotency key. It ends with the timeout, and is the parent of the calls' contexts.
-	keyed context.Context
+	// keyed is the batch's request if it has an idempotency key, or nil. Its context ends with the timeout, and is the parent of the calls' contexts.
+	keyed *http.Request
 	// ended has capacity for all calls. complete is closed when all are in it, which pending counts down to.
 	ended    chan *batchedCall
 	pending  atomic.Int32

@@ -1,12 +1,13 @@
 package web
 
 import (
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
+	"strings"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/caller"
@@ -80,10 +81,22 @@ func isLastingRefusal(err error) bool {
 	return false
 }
 
+// mayTransact reports whether Authorize admits the caller of batch to /v1/transaction. An empty transaction needs nothing else.
+func (h *handler) mayTransact(batch *http.Request) bool {
+	const route = "/v1/transaction"
+	r := batch.Clone(caller.Open(batch.Context()))
+	r.URL, r.RequestURI = &url.URL{Path: route}, strings.Replace(r.RequestURI, api.BatchRoute, route, 1)
+	return h.authorize(&call{r: r}, callers) == nil
+}
+
 // makeFinal tries to make refusal the outcome of all attempts of the repeated write that has key. It returns the
-// error to report, and whether that is final. ctx is that of the batch.
-func (h *handler) makeFinal(ctx context.Context, key idempotency.Request, refusal error) (final bool, _ error) {
-	// Every caller may send an empty transaction, but not beyond its rate limit.
+// error to report, and whether that is final. The caller of batch gets only what it could do with a request of its own.
+func (h *handler) makeFinal(batch *http.Request, key idempotency.Request, refusal error) (final bool, _ error) {
+	permitted := h.mayTransact(batch)
+	if !permitted {
+		return false, refusal
+	}
+	ctx := batch.Context()
 	err := caller.Limit(ctx).Admit()
 	if err != nil {
 		return false, err

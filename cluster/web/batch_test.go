@@ -147,6 +147,31 @@ func TestKeyOfABatchCoversEachWrite(t *testing.T) {
 	})
 }
 
+func TestRefusedRepetitionTakesAKeyOnlyIfItsCallerMayTransact(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		for user, mayTransact := range map[string]bool{"anna": true, "reader": false} {
+			var promoted atomic.Bool
+			h := web.Handler(c.Node("a"), web.Config{Batches: true, Authorize: func(r *http.Request) (web.Rights, error) {
+				web.SetAuthor(r, user)
+				if r.URL.Path == api.BatchRoute || r.URL.Path == "/v1/transaction" && mayTransact || promoted.Load() {
+					return func(web.Right, tree.Path) bool { return true }, nil
+				}
+				return nil, web.ErrForbidden
+			}})
+			repeat := func() api.BatchResult {
+				body, _ := json.Marshal(api.Batch{Calls: []api.BatchCall{batchCall("PUT /v1/state/a 1")}, IdempotencyKey: "key", RetrySince: new(uint64)})
+				return batchResults(t, h, httptest.NewRequest("POST", api.BatchRoute, strings.NewReader(string(body))))[0]
+			}
+			refused := repeat()
+			promoted.Store(true)
+			taken := repeat().Status == http.StatusUnprocessableEntity
+			if refused.Status != http.StatusForbidden || refused.Final != mayTransact || taken != mayTransact {
+				t.Errorf("%s: status %d, final %t, key taken %t; want 403 and %t for both", user, refused.Status, refused.Final, taken, mayTransact)
+			}
+		}
+	})
+}
+
 func TestInvalidBatchMakesNoCall(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		h := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone, Batches: true})

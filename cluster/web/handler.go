@@ -90,7 +90,8 @@ type Config struct {
 	//
 	// Middleware and proxies see only the batch, so set Batches only if they need not guard, count or log single calls.
 	// Authorize is called for the batch, and then for each call with that call's method and URL. The calls run
-	// concurrently, and share the values of the batch's context.
+	// concurrently, and share the values of the batch's context. A batch's idempotency key belongs to the caller of the
+	// batch, so an Authorize that uses [SetAuthor] should name that caller too.
 	Batches bool
 	// KeepAlive is the interval between keep-alive comments on a watch stream. A
 	// shorter interval detects vanished clients and revoked callers sooner. The default is
