@@ -273,6 +273,71 @@ func TestRefusalOfARepeatedWriteIsTrue(t *testing.T) {
 	}
 }
 
+// Item 1 is forbidden in the repetition, whose refusal must not be final.
+func TestLostBatchIsNotAppliedAgainWithoutItsKeys(t *testing.T) {
+	for name, dropKeys := range map[string]func(t *testing.T, c *clustertest.Cluster) *cluster.Node{
+		"displaced": func(t *testing.T, c *clustertest.Cluster) *cluster.Node {
+			h := guardedHandler(c.Node("a"), func(tree.Path) bool { return true })
+			for i := range 600 {
+				r := httptest.NewRequest(http.MethodPut, api.StateRoot+"/other", strings.NewReader("1"))
+				r.Header.Set(api.KeyHeader, fmt.Sprint(i))
+				h.ServeHTTP(httptest.NewRecorder(), r)
+			}
+			return c.Node("a")
+		},
+		"restored into a new cluster": func(t *testing.T, c *clustertest.Cluster) *cluster.Node {
+			var file bytes.Buffer
+			backup, err := c.Node("a").Backup(t.Context(), &file)
+			node := clustertest.New(t, 1).Node("a")
+			if err == nil {
+				_, err = node.Restore(t.Context(), backup, nil)
+			}
+			if err != nil {
+				t.Error(err)
+			}
+			return node
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				node := c.Node("a")
+				s := newSharingClient(t, func(b sentBatch) (*http.Response, error) {
+					if b.RetrySince == nil {
+						_, _ = b.deliver()
+						node = dropKeys(t, c)
+						return nil, io.ErrUnexpectedEOF
+					}
+					b.node = guardedHandler(node, func(path tree.Path) bool { return len(path) == 2 && path[1] != "1" })
+					return b.deliver()
+				}, guardedHandler(node, func(tree.Path) bool { return true }))
+				s.together(t, 3, func(_ int, path tree.Path) error {
+					return expectError(s.increment(t.Context(), path), ErrOutcomeUnknown)
+				})
+				expectItems(t, node, 1, 1, 1)
+				s.expectWhole(t, 2, 0)
+			}, func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget })
+		})
+	}
+}
+
+func TestBatchIsRepeatedAtAMirror(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		permits := func(path tree.Path) bool { return len(path) == 2 && path[1] != "1" }
+		member := guardedHandler(c.Node("a"), permits)
+		s := newSharingClient(t, func(b sentBatch) (*http.Response, error) {
+			if b.RetrySince == nil {
+				b.node = member
+			}
+			return loseFirstResponse(b)
+		}, guardedHandler(c.Node(c.AddMirror()), permits))
+		s.together(t, 3, func(i int, path tree.Path) error {
+			return expectError(s.increment(t.Context(), path), []error{nil, ErrForbidden, nil}[i])
+		})
+		expectItems(t, c.Node("a"), 1, 0, 1)
+		s.expectWhole(t, 2, 0)
+	})
+}
+
 func TestCancelledWriteIsNotRepeatedWithItsBatch(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		cancelled, cancel := context.WithCancel(t.Context())
@@ -362,20 +427,20 @@ func TestBatchOfWritesFailsOver(t *testing.T) {
 func TestWritesGoAloneUntilAllMembersAcceptTheirBatches(t *testing.T) {
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
 		v.StartAt(9)
+		v.Upgrade("a")
+		s := newSharingClient(t, sentBatch.deliver, openHandler(v.Nodes["a"]))
 		write := func(attempts, alone int) {
-			s := newSharingClient(t, sentBatch.deliver, openHandler(v.Nodes["a"]))
 			s.together(t, 3, func(_ int, path tree.Path) error { return s.increment(t.Context(), path) })
 			s.expectWhole(t, attempts, alone)
 			if len(s.attempts) != attempts {
 				t.Errorf("%d batches, want %d", len(s.attempts), attempts)
 			}
 		}
-		v.Upgrade("a")
 		write(0, 3)
 		v.Upgrade("b")
 		v.Upgrade("c")
-		time.Sleep(10 * time.Second)
-		write(1, 0)
+		time.Sleep(unbatchedPeriod)
+		write(1, 3)
 		expectItems(t, v.Nodes["a"], 2, 2, 2)
 	})
 }
