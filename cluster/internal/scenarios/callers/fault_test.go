@@ -45,6 +45,7 @@ func TestConcurrentEphemeralItemsKeepTheirOwnTTLs(t *testing.T) {
 		together(func(caller int) {
 			scenarios.Must(v.Node(owner).Apply(ctx, cluster.Put(pathOf(caller), 1), cluster.Ephemeral(pathOf(caller), ttlOf(caller))))
 		})
+		scenarios.Must(leader.Read(ctx)) // the owner has applied its writes before the leader
 		v.Kill(owner)
 		together(func(caller int) {
 			for event, err := range leader.Watch(ctx, tree.Subtree(pathOf(caller))) {
