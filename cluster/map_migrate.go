@@ -293,7 +293,8 @@ func (p *migration) write(ctx context.Context, batch migrationBatch) error {
 		return nil
 	}
 	half := len(batch.paths) / 2
-	if err := p.migrate(ctx, batch.paths[:half]); err != nil {
+	err = p.migrate(ctx, batch.paths[:half])
+	if err != nil {
 		return err
 	}
 	return p.migrate(ctx, batch.paths[half:])
@@ -327,7 +328,8 @@ func smallerBatchMayPass(err error) bool {
 func (p *migration) writePostponed(ctx context.Context) error {
 	var oversized error
 	for _, path := range p.postponed {
-		if err := p.writeOne(ctx, path); errors.Is(err, ErrTooLarge) {
+		err := p.writeOne(ctx, path)
+		if errors.Is(err, ErrTooLarge) {
 			oversized = cmp.Or(oversized, err)
 		} else if err != nil {
 			return err

@@ -144,7 +144,8 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 	if !exists {
 		return value, false, nil
 	}
-	if value, err = codec.Decode[T](stored.Value); err != nil {
+	value, err = codec.Decode[T](stored.Value)
+	if err != nil {
 		err = r.item.failed("read", tx.committed, err)
 	}
 	return value, true, err

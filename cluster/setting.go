@@ -198,7 +198,8 @@ func (s *Setting[T]) lastGood(bad tree.Item, last *settingState[T]) T {
 			break
 		}
 		bad, _ = before.Get(s.ref.path)
-		if value, err := s.evaluate(s.stored(bad), bad.Exists()); err == nil {
+		value, err := s.evaluate(s.stored(bad), bad.Exists())
+		if err == nil {
 			return value
 		}
 	}

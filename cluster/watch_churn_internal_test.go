@@ -64,7 +64,8 @@ func TestWatchChurnDuringWrites(t *testing.T) {
 	cancel()
 	writer.Wait()
 	matched, holdsTree := h.registry.Retained()
-	if _, indexes := h.registry.IndexedAt(tree.Path{"items"}); h.registry.Advance() || len(indexes)+matched > 0 || holdsTree {
+	_, indexes := h.registry.IndexedAt(tree.Path{"items"})
+	if h.registry.Advance() || len(indexes)+matched > 0 || holdsTree {
 		t.Errorf("%d queries and %d indexes are left", matched, len(indexes))
 	}
 }

@@ -39,7 +39,8 @@ func TestProgressOfARoutedTypedWatchHasItsOwnEntries(t *testing.T) {
 			defer stop()
 			_, _, _ = next()
 		}
-		if e, err, _ := next(); err != nil || !e.Progress || e.value().Len() != 1 {
+		e, err, _ := next()
+		if err != nil || !e.Progress || e.value().Len() != 1 {
 			t.Errorf("got %v, progress %v and %v, want a progress event with 1 entry", err, e.Progress, e.value())
 		}
 	})
@@ -191,7 +192,8 @@ func withoutQuorum(o *watchOptions) {
 }
 
 func pullOptions(every bool, options []WatchOption) []WatchOption {
-	if options = append(slices.Clip(options), Progress(time.Millisecond), withoutQuorum); every {
+	options = append(slices.Clip(options), Progress(time.Millisecond), withoutQuorum)
+	if every {
 		return append(options, EveryChange())
 	}
 	return options

@@ -128,7 +128,8 @@ func readBackupHead(source io.Reader) (version uint16, err error) {
 	if string(head[:len(backupMagic)]) != backupMagic {
 		return 0, fmt.Errorf("%w: not a gstate backup (wrong magic bytes)", tree.ErrCorrupt)
 	}
-	if version = binary.BigEndian.Uint16(head[len(backupMagic):]); version < backupVersion || version > keepsBackupVersion {
+	version = binary.BigEndian.Uint16(head[len(backupMagic):])
+	if version < backupVersion || version > keepsBackupVersion {
 		return 0, fmt.Errorf("%w: backup version %d is not supported by this release", tree.ErrVersion, version)
 	}
 	return version, nil

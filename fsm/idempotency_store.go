@@ -185,7 +185,8 @@ func (l lifetimeIndex) expireKeys(now uint64) {
 	}
 	hashesLeft := l.expireHashes()
 	l.remove(atAged)
-	if _, left := l.edit.Get(atKeys); left || hashesLeft {
+	_, left := l.edit.Get(atKeys)
+	if left || hashesLeft {
 		l.set(atAged.Child(indexLast), tree.IntValue(int64(l.edit.Revision())))
 		l.set(atAged.Child(fieldDue), tree.IntValue(int64(now+SessionTTL)))
 	}

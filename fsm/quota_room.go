@@ -65,7 +65,8 @@ func (d *Draft) onLeaveExcuse(quota PathQuota, previous, now Usage) bool {
 	if (PathQuota{Quota: quota.forOnLeave()}).violated(now, previous) != nil {
 		return false
 	}
-	if base, recorded := d.quotaBase(quota); recorded {
+	base, recorded := d.quotaBase(quota)
+	if recorded {
 		for i, usage := range now.fields() {
 			if was := previous.fields()[i]; usage > was && base[i] > 0 {
 				base[i] = max(base[i], min(usage, base[i]+usage-was))

@@ -130,7 +130,8 @@ func (d *Draft) setQuota(o Operation) error {
 	quota, _ := quotaOf(o.Path, o.Value) // validated
 	key, removes := quotaKey(o.Path, quota.Wildcards), quota.Quota == Quota{}
 	_, exists := d.settings.Get(key)
-	if list, _ := d.settings.Get(key[:1]); !removes && !exists && list.Len() >= MaxQuotas {
+	list, _ := d.settings.Get(key[:1])
+	if !removes && !exists && list.Len() >= MaxQuotas {
 		return fmt.Errorf("%w: the cluster already has the maximum of %d quotas", tree.ErrTooLarge, MaxQuotas)
 	}
 	if exists {

@@ -121,7 +121,8 @@ func (f orderedField) texts(p *typePlan, others []fieldPlan, samples []Value) st
 // ascends reports whether a search sorts the texts in the order of their samples.
 func (k *keyTexts) ascends() bool {
 	texts := k.texts
-	if n := len(texts); n > 1 && texts[n-1] == texts[n-2] { // an enumeration has one text for the values that it lacks
+	n := len(texts)
+	if n > 1 && texts[n-1] == texts[n-2] { // an enumeration has one text for the values that it lacks
 		texts = slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return text == k.texts[n-1] })
 	}
 	return slices.IsSortedFunc(texts, func(a, b string) int { return compareValues(StringValue(a), StringValue(b)) })

@@ -193,7 +193,8 @@ func FuzzParseJSON(f *testing.F) {
 		if err := decoder.Decode(&reference); err != nil {
 			t.Fatalf("%s: encoding/json says %v", data, err)
 		}
-		if converted, err := (rules{exact: true}).valueOf(reference, 0); err != nil || !converted.Equal(v) {
+		converted, err := (rules{exact: true}).valueOf(reference, 0)
+		if err != nil || !converted.Equal(v) {
 			t.Fatalf("%s: got %v, by encoding/json %v, %v", data, v, converted, err)
 		}
 	})

@@ -116,7 +116,8 @@ func checkDeltasByChild(fail func(string, ...any), old, new *Result, now *Tree) 
 		return pieces
 	}
 	pieces, want := byPath(old), byPath(new)
-	if got := byPath(&Result{query: new.query, full: newFullResult(new.query, now.root, MaxAfreshWork)}); !maps.EqualFunc(got, want, Value.Equal) {
+	got := byPath(&Result{query: new.query, full: newFullResult(new.query, now.root, MaxAfreshWork)})
+	if !maps.EqualFunc(got, want, Value.Equal) {
 		fail("a result that is not incremental has the pieces %v, want %v", got, want)
 	}
 	for _, d := range new.DeltasByChild(old) {

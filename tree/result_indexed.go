@@ -150,7 +150,8 @@ func (c *mapState) reachedBy(s *shape, a, b *record) bool {
 	}
 	which := s.selection
 	var last *listEntry
-	if n := c.list.length(); n > 0 && n == which.limit {
+	n := c.list.length()
+	if n > 0 && n == which.limit {
 		// c can stand in for the equal page of another tree, in which the last entry had other sort values.
 		last = c.list.at(n - 1)
 		current := s.entryFor(last.path, last.in(a))

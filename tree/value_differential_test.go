@@ -199,7 +199,8 @@ func (g *differentialGenerator) record(depth int, inMap bool, hasRest *bool) ref
 				// The last options mean nothing today.
 				tag += "," + draw("omitempty", "omitzero", "string", "case:strict", "case:strict", "inline", "unknown", "nocase", "required")
 			}
-			if p := planOf(f.Type).pointee(); p.hasMethods() {
+			p := planOf(f.Type).pointee()
+			if p.hasMethods() {
 				tag = strings.ReplaceAll(tag, ",string", "")
 			} else if p.isScalar() && !strings.Contains(tag, ",") {
 				tag += draw("", ",embed")

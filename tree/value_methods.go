@@ -53,7 +53,8 @@ func marshalJSON(v any) (text []byte, called bool, err error) {
 	if marshaler, ok := v.(jsonv2.MarshalerTo); ok {
 		call := &marshalToCall{MarshalerTo: marshaler}
 		text, err = jsonv2.Marshal(call, marshalOptions)
-		if wrapper, ok := errors.AsType[*json.MarshalerError](err); ok {
+		wrapper, ok := errors.AsType[*json.MarshalerError](err)
+		if ok {
 			err = wrapper.Err // the wrapper names marshalToCall
 		}
 		if !call.declined {

@@ -75,7 +75,8 @@ func TestClosedBranchesAreNoDocument(t *testing.T) {
 		s.push("db", doc)
 	}
 	before := s.tree.Revision()
-	if rows := fetch[changesPage](s, "GET /db/_changes").Results; len(rows) != 1 || s.tree.Revision() != before {
+	rows := fetch[changesPage](s, "GET /db/_changes").Results
+	if len(rows) != 1 || s.tree.Revision() != before {
 		t.Errorf("the feed has the rows %+v, and has made %d writes", rows, s.tree.Revision()-before)
 	}
 	s.expect(`POST /db/_bulk_get {"docs":[{"id":"`+closedKey+`"}]}`, "200 {\"results\":[\n"+`{"docs":[{"error":`)
@@ -196,7 +197,8 @@ func TestDevicesAgreeWithTheClusterAfterAnyWrites(t *testing.T) {
 			actions[name]()
 			past = append(past, s.tree)
 			all, _ := json.Marshal(map[string][]string{"a": slices.Sorted(maps.Keys(served))})
-			if diff := strings.TrimSpace(s.do("POST /db/_revs_diff " + string(all)).Body.String()); diff != "{}" {
+			diff := strings.TrimSpace(s.do("POST /db/_revs_diff " + string(all)).Body.String())
+			if diff != "{}" {
 				fail("the cluster has forgotten %s", diff)
 			}
 		}

@@ -156,7 +156,8 @@ func TestListingWithoutCopiesHashesEachDocumentOnce(t *testing.T) {
 	written := fetch[[]writeResult](s, `POST /db/_bulk_docs {"docs":[`+strings.Repeat("{},", documents-1)+"{}]}")
 	for range 3 {
 		for _, doc := range written {
-			if got := db.get(s.tree, doc.ID).history.revision(); got != doc.Rev {
+			got := db.get(s.tree, doc.ID).history.revision()
+			if got != doc.Rev {
 				t.Fatalf("%s was read as %s", doc.Rev, got)
 			}
 		}

@@ -126,7 +126,8 @@ func TestUncopiedDocumentsAtAQuotaAreDeletedInOneWrite(t *testing.T) {
 		client.call("GET a/db/x") // y has the same revision
 		before := node.Tree().Revision()
 		client.call(`POST a/db/_bulk_docs {"docs":[{"_id":"x","_rev":"REV","_deleted":true},{"_id":"y","_rev":"REV","_deleted":true}]}`)
-		if writes := node.Tree().Revision() - before; writes != 1 {
+		writes := node.Tree().Revision() - before
+		if writes != 1 {
 			t.Errorf("the deletions took %d writes", writes)
 		}
 	})

@@ -110,7 +110,8 @@ func TestStaleRevisionGetsAConflictAfterARestoreWithoutAFeed(t *testing.T) {
 					200 {"_id":"x","_rev":"2-#","v":2}
 					PUT a/db/x?rev=REV {"v":3}
 					201 ...`)
-				if _, exists := node.Tree().Get(tree.Path{"_local"}); exists {
+				_, exists := node.Tree().Get(tree.Path{"_local"})
+				if exists {
 					t.Error("a database without a feed has got copies")
 				}
 			})
@@ -336,7 +337,8 @@ func TestRevisionOfAnEditIsFixed(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		client := serve(t, c, couch.Config{Authorize: policy.Everyone})
 		client.call(`PUT a/db/x {"v":{"text":"aa"}}`)
-		if got, want := fmt.Sprint(client.revisions), "[1-282596dfbeae19e978c13cca5ea1ed01]"; got != want {
+		got, want := fmt.Sprint(client.revisions), "[1-282596dfbeae19e978c13cca5ea1ed01]"
+		if got != want {
 			t.Errorf("the revision is %s, want %s", got, want)
 		}
 	})

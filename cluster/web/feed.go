@@ -231,7 +231,8 @@ func (h *handler) resumeFeed(ctx context.Context, c *call) (watchStart, error) {
 	if _, err := h.node.ReadAt(ctx, 0); err != nil { // a node that has caught up knows the identity
 		return from, conceal(err)
 	}
-	if own := h.reportIdentity(c.w); seen.identity != "" && own != "" && own != seen.identity {
+	own := h.reportIdentity(c.w)
+	if seen.identity != "" && own != "" && own != seen.identity {
 		return from, nil
 	}
 	if h.neverIssued(ctx, since.Revision) {

@@ -21,7 +21,8 @@ func (h *handler) resume(ctx context.Context, c *call) (since *cluster.Position,
 	}
 	if seen.identity != "" {
 		_, err = h.node.ReadAt(ctx, 0) // a node that has caught up knows the identity
-		if own := h.reportIdentity(c.w); err != nil || own != "" && own != seen.identity {
+		own := h.reportIdentity(c.w)
+		if err != nil || own != "" && own != seen.identity {
 			return nil, true, err
 		}
 	}

@@ -52,7 +52,8 @@ func TestDecodeRefusesStoredFormsThatDoNotFit(t *testing.T) {
 		`["09223372036854775808", "5"]`: new([]uint64), `{"_":"$bytes","base64":"aGk="}`: new([]int), `{"a":"_"}`: new([]byte),
 	} {
 		err := Item{Value: json.RawMessage(text)}.Decode(dst)
-		if _, ok := errors.AsType[*json.UnmarshalTypeError](err); !ok {
+		_, ok := errors.AsType[*json.UnmarshalTypeError](err)
+		if !ok {
 			t.Errorf("%s into %T gives %v", text, dst, err)
 		}
 	}

@@ -87,7 +87,8 @@ func (r *request) encodeCall(timeout string) []byte {
 	}
 	field(`{"method":`, r.method)
 	field(`,"url":`, target)
-	if match := r.header.Get("If-Match"); match != "" {
+	match := r.header.Get("If-Match")
+	if match != "" {
 		field(`,"if_match":`, match)
 	}
 	if len(r.body) > 0 {

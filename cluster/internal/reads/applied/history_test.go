@@ -180,7 +180,8 @@ func TestWatcherReplayIsBounded(t *testing.T) {
 		}
 		before := h.tree.Revision()
 		h.add(fsm.State{Settings: tree.New(), Tree: edit.Tree(), Changes: changes}, batch*changeBytes)
-		if segments, _ := h.since(before); len(segments) != 1 || segments[0].Len() != batch {
+		segments, _ := h.since(before)
+		if len(segments) != 1 || segments[0].Len() != batch {
 			t.Fatalf("after revision %d: %d segments", before, len(segments))
 		}
 		since := before - min(before, random.Uint64N(historyChanges-segmentChanges-8))

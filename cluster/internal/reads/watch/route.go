@@ -169,7 +169,8 @@ func (r *Registry) narrow(ctx context.Context, rt *route, crowded bool) error {
 	if crowded {
 		return r.narrowInTurn(ctx, rt)
 	}
-	if t, indexes := r.IndexedAt(rt.router.path); t != nil && rt.Indexed(t, indexes) {
+	t, indexes := r.IndexedAt(rt.router.path)
+	if t != nil && rt.Indexed(t, indexes) {
 		slice, _ := rt.Slice(t, indexes)
 		r.attach(rt, slice, t)
 	}

@@ -109,7 +109,8 @@ func TestSearchDoesNotWaitForTheWatches(t *testing.T) {
 	h.addUsers(0, 10)
 	h.registry.mu.Lock()
 	defer h.registry.mu.Unlock()
-	if current, indexes := h.registry.IndexedAt(index.Path()); current != h.Applied.Tree() || len(indexes) != 1 {
+	current, indexes := h.registry.IndexedAt(index.Path())
+	if current != h.Applied.Tree() || len(indexes) != 1 {
 		t.Errorf("%d indexes at revision %d", len(indexes), current.Revision())
 	}
 }

@@ -133,7 +133,8 @@ func TestRevertAsksAboutOwnedItemsAcrossTheUpgradeAndARestart(t *testing.T) {
 		}
 		v.StartAll()
 		plan := scenarios.Must(v.Nodes["b"].PlanRevert(u.ctx, dotted("keys"), past))
-		if got := fmt.Sprint(plan.Temporary); got != "[keys.cascade keys.late]" { // the previous release does not record the owner of keys.early
+		got := fmt.Sprint(plan.Temporary)
+		if got != "[keys.cascade keys.late]" { // the previous release does not record the owner of keys.early
 			t.Errorf("Temporary is %s", got)
 		}
 	})

@@ -12,7 +12,8 @@ import (
 func wantCountInTree(t *testing.T, node *cluster.Node, want int64) {
 	t.Helper()
 	item, _ := node.Tree().Get(storedCount)
-	if got := item.Value().Int(); got != want {
+	got := item.Value().Int()
+	if got != want {
 		t.Fatalf("Tree has the count %d, want %d", got, want)
 	}
 }
@@ -35,7 +36,8 @@ func TestTreeHasTheStoredStateWithoutQuorum(t *testing.T) {
 				}
 				node := v.Nodes["a"]
 				checkNotReady(t, node)
-				if s := node.Status(); s.Ready || s.ServesStoredState || s.Items != want.Items || s.Revision != want.Revision {
+				s := node.Status()
+				if s.Ready || s.ServesStoredState || s.Items != want.Items || s.Revision != want.Revision {
 					t.Errorf("status without a quorum: %+v", s)
 				}
 				_, err := node.Apply(t.Context(), cluster.Add(storedCount, 100))
@@ -59,7 +61,8 @@ func TestTreeOmitsAnUncommittedTail(t *testing.T) {
 		v.Kill("b")
 		v.Kill("c")
 		_, err := v.Nodes["a"].Apply(testcluster.Within(t, 3*time.Second), cluster.Add(storedCount, 100))
-		if last, _ := v.Disk("a").Logs.LastIndex(); err == nil || last == before {
+		last, _ := v.Disk("a").Logs.LastIndex()
+		if err == nil || last == before {
 			t.Fatalf("the write left no uncommitted entry: %v", err)
 		}
 		v.StopAll()
@@ -101,7 +104,8 @@ func TestRestartWithoutQuorumListsThePresentVoters(t *testing.T) {
 		}
 		v.AwaitMembers("a* b* c* d*")
 		v.StopAll()
-		if got := testcluster.Suffrage(v.Start("a")); got != "a* b* c* d*" {
+		got := testcluster.Suffrage(v.Start("a"))
+		if got != "a* b* c* d*" {
 			t.Errorf("the members are %s", got)
 		}
 	})

@@ -83,7 +83,8 @@ func TestSignUpsThroughoutAnUpgradeLoseNothing(t *testing.T) {
 			v.Upgrade(upgraded)
 			callers.Wait()
 		}
-		if level := v.Nodes["a"].Status().Level; level < uint64(fsm.SearchLevel) {
+		level := v.Nodes["a"].Status().Level
+		if level < uint64(fsm.SearchLevel) {
 			t.Errorf("the sign-ups ended at level %d", level)
 		}
 		v.StopAll()

@@ -184,7 +184,8 @@ func TestCursorsAcrossAnUpgrade(t *testing.T) {
 		v.Upgrade("a")
 		apps, first := cluster.NewMap[groupApp](v.Nodes["a"], flatAppsPath), cluster.Search{Limit: 1}
 		old := mustFind(t, apps.Find, first).Next
-		if feeds := firstCursor(t, v.Nodes["a"], apps, first); old != feeds {
+		feeds := firstCursor(t, v.Nodes["a"], apps, first)
+		if old != feeds {
 			t.Errorf("at level 9 the cursor is %q; the other members can read only %q", old, feeds)
 		}
 		v.Upgrade("b")
@@ -196,10 +197,12 @@ func TestCursorsAcrossAnUpgrade(t *testing.T) {
 		v.MustApply("a", putApp("e", "1"))
 		next := mustFind(t, apps.Find, first).Next
 		v.MustApply("a", putApp("f", "1"))
-		if feeds := firstCursor(t, node, apps, first); feeds != old {
+		feeds = firstCursor(t, node, apps, first)
+		if feeds != old {
 			t.Errorf("a feed's cursor has changed from %q to %q", old, feeds)
 		}
-		if a, b := firstCursor(t, node, apps, cluster.Search{Limit: 1, After: old}), firstCursor(t, node, apps, cluster.Search{Limit: 1, After: next}); a != b || a == old {
+		a, b := firstCursor(t, node, apps, cluster.Search{Limit: 1, After: old}), firstCursor(t, node, apps, cluster.Search{Limit: 1, After: next})
+		if a != b || a == old {
 			t.Errorf("a feed continues with %q after an old cursor, and with %q after a new one", a, b)
 		}
 		fromEarlier := func(search cluster.Search) (cluster.Page[groupApp], error) { return apps.FindFrom(earlier, search) }

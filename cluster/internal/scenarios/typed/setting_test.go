@@ -140,7 +140,8 @@ func TestSettingFillsInAndValidatesAStruct(t *testing.T) {
 		scenarios.StoreSetting(t, node, `{"Size":4}`)
 		expectSetting(t, s, defaults(), nil)
 		scenarios.AwaitIdle()
-		if n := testing.AllocsPerRun(100, func() { s.GetShared() }); n != 0 {
+		n := testing.AllocsPerRun(100, func() { s.GetShared() })
+		if n != 0 {
 			t.Errorf("GetShared makes %v allocations", n)
 		}
 	})

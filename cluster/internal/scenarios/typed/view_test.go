@@ -165,7 +165,8 @@ func TestViewFollowsBeyondTheWorkLimitOfWatches(t *testing.T) {
 		want(1100*1100+2, 3)
 		set("big", map[string]any{"a": 1})
 		want(1100+2, 4)
-		if small := pinned(); large < 1100*1100 || small > large/10 {
+		small := pinned()
+		if large < 1100*1100 || small > large/10 {
 			t.Errorf("the view counts as %d bytes beyond the limit, and as %d within it", large, small)
 		}
 	})

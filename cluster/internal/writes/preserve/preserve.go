@@ -93,7 +93,8 @@ func (m merger) object(stored, known, written tree.Value) tree.Value {
 	take := func(key string) (string, tree.Value) {
 		value, exists := members[key]
 		delete(members, key)
-		if other, ok := spellings[strings.ToLower(key)]; ok && other != key && !m.pairing.StrictNames[key] {
+		other, ok := spellings[strings.ToLower(key)]
+		if ok && other != key && !m.pairing.StrictNames[key] {
 			if !exists {
 				key, value = other, members[other]
 			}

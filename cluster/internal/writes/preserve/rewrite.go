@@ -169,7 +169,8 @@ func (r *rewriter) object(stored, known, written tree.Value) tree.Value {
 	// Field names match regardless of case, so a stored key may be a written field in another spelling.
 	absent := make(map[string]string)
 	for key := range written.Members() {
-		if _, exists := stored.Get(key); !exists && !r.pairing.StrictNames[key] {
+		_, exists := stored.Get(key)
+		if !exists && !r.pairing.StrictNames[key] {
 			absent[strings.ToLower(key)] = key
 		}
 	}

@@ -85,7 +85,8 @@ func TestMemberThatRestartsWithoutAQuorumSaysThatItsDataIsKept(t *testing.T) {
 	v := openWindow(t, openBrowser(t), serveWritable(t, nodes[0]))
 	v.awaitBanner("no quorum", "reaches 1 of 3 voters", "Its data is kept: 3 items at revision 1", "b and c")
 	v.see("#where", "data kept", "3 items")
-	if banner := v.text(`document.querySelector('#banner').innerText`); strings.Contains(banner, "still work") || strings.Contains(banner, "shown here") {
+	banner := v.text(`document.querySelector('#banner').innerText`)
+	if strings.Contains(banner, "still work") || strings.Contains(banner, "shown here") {
 		t.Errorf("the banner promises reads: %s", banner)
 	}
 	picture(t, v, "restarted")

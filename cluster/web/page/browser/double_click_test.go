@@ -39,7 +39,8 @@ func TestDoubleClickActsOnce(t *testing.T) {
 	}`)
 	wantRequests := func(action string, want int) {
 		t.Helper()
-		if got := v.text(`((n) => { sent = 0; return String(n); })(sent)`); got != fmt.Sprint(want) {
+		got := v.text(`((n) => { sent = 0; return String(n); })(sent)`)
+		if got != fmt.Sprint(want) {
 			t.Errorf("%s has sent %s requests, want %d", action, got, want)
 		}
 	}

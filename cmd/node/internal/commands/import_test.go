@@ -50,7 +50,8 @@ func TestImportOfAnEnvFileLeavesTheSubtreeAlone(t *testing.T) {
 		got := clitest.Run(t.Context(), "DB_HOST=db1\nDB_PORT=5432\n", append([]string{"import", "-", "--prefix", "app"}, flags...)...)
 		got.Check(t, cli.ExitUsage, "", "seems to be KEY=VALUE lines")
 	}
-	if got, want := node.Tree().Root().Value().String(), `{"app":{"port":80}}`; got != want {
+	got, want := node.Tree().Root().Value().String(), `{"app":{"port":80}}`
+	if got != want {
 		t.Errorf("the state is %s, want %s", got, want)
 	}
 }

@@ -96,7 +96,8 @@ func TestStatusReportsWhyANodeIsNotReady(t *testing.T) {
 		"0": reason + "a has not caught up since it started, so it may show an older state than it has on disk\n",
 	} {
 		node := statusOf(t, `{"id":"a","role":"candidate","not_ready":"no leader for 3s","commit_index":`+commitIndex+`}`)
-		if got := clitest.Run(t.Context(), "", "status", "--addr", node.URL).Stdout; !strings.HasSuffix(got, want) {
+		got := clitest.Run(t.Context(), "", "status", "--addr", node.URL).Stdout
+		if !strings.HasSuffix(got, want) {
 			t.Errorf("with commit index %s, status prints:\n%s", commitIndex, got)
 		}
 	}
@@ -109,7 +110,8 @@ func TestStatusReportsALongStepOnce(t *testing.T) {
 		`"not_ready":"no leader; ` + step + `"`: "a is not ready: no leader; " + step + "\n",
 	} {
 		node := statusOf(t, `{"id":"a","commit_index":7,"progress":"`+step+`",`+fields+`}`)
-		if got := clitest.Run(t.Context(), "", "status", "--addr", node.URL).Stdout; !strings.HasSuffix(got, want) || strings.Count(got, step) != 1 {
+		got := clitest.Run(t.Context(), "", "status", "--addr", node.URL).Stdout
+		if !strings.HasSuffix(got, want) || strings.Count(got, step) != 1 {
 			t.Errorf("with %s, status prints:\n%s", fields, got)
 		}
 	}

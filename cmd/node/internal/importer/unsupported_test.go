@@ -20,7 +20,8 @@ func TestUnsupportedFormatsAreRefusedByName(t *testing.T) {
 		for _, text := range texts {
 			for name, options := range map[string]Options{"-": {}, "a.json": {}, "a.yaml": {}, "a.txt": {Format: YAML}, "b.txt": {Format: JSON}} {
 				value, _, err := Parse(name, []byte(text), options)
-				if got := fmt.Sprint(err); !strings.Contains(got, "seems to be "+want) || strings.Contains(got, "--format yaml") {
+				got := fmt.Sprint(err)
+				if !strings.Contains(got, "seems to be "+want) || strings.Contains(got, "--format yaml") {
 					t.Errorf("%q as %s: got %v, %v, want %s", text, name, value, err, want)
 				}
 			}

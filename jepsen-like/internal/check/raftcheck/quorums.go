@@ -96,7 +96,8 @@ func (c *Checker) AllowUnobserved() {
 
 // countFlushed records that the node's disk has its log up to index last.
 func (p *process) countFlushed(last uint64) {
-	if index := min(last, p.appended.index); p.log[index].term == p.appended.term {
+	index := min(last, p.appended.index)
+	if p.log[index].term == p.appended.term {
 		p.checker.quorums.flushed(p.node, position{index, p.appended.term})
 	}
 }

@@ -68,7 +68,8 @@ func (w *Workload) Step(c *world.Client, n world.Node) {
 		w.write(ctx, c, n)
 	case 1: // the writer's node may be the only one that knows of the commit
 		w.write(ctx, c, n)
-		if other := c.AnyNode(); other != nil {
+		other := c.AnyNode()
+		if other != nil {
 			w.read(ctx, c, other, 0)
 		}
 	case 2:
@@ -138,7 +139,8 @@ func (w *Workload) written() []write {
 }
 
 func (made write) checkIn(c *world.Client, n world.Node, state *tree.Tree) {
-	if item, found := state.Get(made.path); !found || item.Created() != made.revision {
+	item, found := state.Get(made.path)
+	if !found || item.Created() != made.revision {
 		c.Violate(keepsWrites, "%s has %v%s at revision %d; want it created at %d", n.Status().ID, made.path, world.DescribeItem(item), state.Revision(), made.revision)
 	}
 }
