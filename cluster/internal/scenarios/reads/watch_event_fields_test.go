@@ -114,6 +114,7 @@ func TestSessionThatEndsIsTheReason(t *testing.T) {
 			testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 				gone, leader := v.Follower(), v.Nodes[v.Leader()]
 				scenarios.MustApply(t, v.Nodes[gone], cluster.Set(tree.Path{"a"}, 1), cluster.Ephemeral(cluster.Written, time.Second))
+				scenarios.Must(leader.Read(t.Context())) // a follower applies its write before the leader does
 				w := scenarios.WatchLoop(t.Context(), leader, tree.Subtree(tree.Path{"a"}), options...)
 				v.Net.Isolate(gone)
 				time.Sleep(5 * time.Second)

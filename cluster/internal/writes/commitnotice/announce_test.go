@@ -26,6 +26,7 @@ func TestLaterTermSupersedesAHigherIndex(t *testing.T) {
 		go r.Run(t.Context())
 		r.Offer("a", 9, 1) // announced, and never stored
 		stores.Logs().StoreLog(&raft.Log{Index: 1, Term: 2, Type: raft.LogNoop})
+		synctest.Wait() // a receiver that is still waking up could inject the next notification twice, which is harmless
 		r.Offer("b", 1, 2)
 		expect(t, injected, "b 1 2")
 		r.Offer("a", 10, 1)

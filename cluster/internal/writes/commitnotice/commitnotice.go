@@ -148,28 +148,41 @@ type Notifier struct {
 type sender struct {
 	*noticeMailbox
 	member string
-	send   func(context.Context, notice)
-	// stop makes run return.
+	// calls has the notifications that no pipeline has taken. They have their own goroutine, because an RPC
+	// takes a round trip, and the pipeline may be ready for the next notification sooner.
+	calls *noticeMailbox
+	// stop ends both goroutines.
 	stop context.CancelFunc
 }
 
-func (s *sender) run(ctx context.Context) {
-	s.consume(ctx, func(ctx context.Context) { s.send(ctx, s.newest()) })
+// startSender starts a sender for one member, which runs until ctx is done or it is stopped. A lost notification is
+// harmless, because Raft's next AppendEntries carries the commit index.
+func (n *Notifier) startSender(ctx context.Context, member string) *sender {
+	ctx, stop := context.WithCancel(ctx)
+	s := &sender{noticeMailbox: newNoticeMailbox(), member: member, calls: newNoticeMailbox(), stop: stop}
+	n.Tasks.Go(func(context.Context) {
+		s.consume(ctx, func(ctx context.Context) {
+			next := s.newest()
+			sent := n.Pipeline(ctx, member, next.index, next.term, next.announced)
+			if !sent {
+				s.calls.offer(next)
+			}
+		})
+	})
+	n.Tasks.Go(func(context.Context) {
+		s.calls.consume(ctx, func(ctx context.Context) { n.call(ctx, member, s.calls.newest()) })
+	})
+	return s
 }
 
-// newSender returns a sender for one member. A lost notification is harmless,
-// because Raft's next AppendEntries carries the commit index.
-func (n *Notifier) newSender(member string) *sender {
-	return &sender{noticeMailbox: newNoticeMailbox(), member: member, send: func(ctx context.Context, next notice) {
-		if n.Pipeline(ctx, member, next.index, next.term, next.announced) {
-			return
-		}
-		ctx, cancel := context.WithTimeout(ctx, n.HeartbeatTimeout)
-		defer cancel()
-		if _, err := n.Peers.Call(ctx, member, peer.KindCommitted, peer.EncodeNumbers(next.index, next.term)); err != nil {
-			n.Log.Debug("failed to send commit notification", "member", member, "error", err)
-		}
-	}}
+// call sends a notification as an RPC.
+func (n *Notifier) call(ctx context.Context, member string, next notice) {
+	ctx, cancel := context.WithTimeout(ctx, n.HeartbeatTimeout)
+	defer cancel()
+	_, err := n.Peers.Call(ctx, member, peer.KindCommitted, peer.EncodeNumbers(next.index, next.term))
+	if err != nil {
+		n.Log.Debug("failed to send commit notification", "member", member, "error", err)
+	}
 }
 
 // Run runs one sender per other member. It also sends the notifications for the entries
@@ -187,10 +200,7 @@ func (n *Notifier) Run(ctx context.Context) {
 		}
 		for _, server := range configuration.Servers {
 			if id := string(server.ID); running[id] == nil && id != n.Self {
-				s := n.newSender(id)
-				sending, stop := context.WithCancel(ctx)
-				s.stop, running[id] = stop, s
-				n.Tasks.Go(func(context.Context) { s.run(sending) })
+				running[id] = n.startSender(ctx, id)
 			}
 		}
 		all := slices.Collect(maps.Values(running))
