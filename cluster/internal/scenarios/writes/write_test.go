@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
@@ -112,6 +113,7 @@ func TestConditionsAreDecidedWhereTheWriteIsApplied(t *testing.T) {
 		if _, err := two.Set(testcluster.Within(t, time.Minute), item.Child("n"), 2, cluster.Unmodified(item, read)); err != nil {
 			t.Errorf("first write decided on revision %d: %v", read, err)
 		}
+		scenarios.Must(one.Read(t.Context())) // a follower applies its write before the leader does
 		cases := map[string]struct {
 			condition cluster.Condition
 			want      error

@@ -20,6 +20,8 @@ const maxTickets = 1024
 // Arbiter grants turns to nodes. Every member has one, and nodes ask that of the leader.
 type Arbiter struct {
 	env component.Env
+	// catchUp waits until this leader has applied the writes that have returned on followers.
+	catchUp func(context.Context) error
 
 	mu sync.Mutex
 	// queues has the tickets of each key, oldest first. A ticket has its turn when it is first in all
@@ -43,9 +45,9 @@ type ticket struct {
 	markRemoved context.CancelFunc
 }
 
-// NewArbiter returns an arbiter without requests.
-func NewArbiter(env component.Env) *Arbiter {
-	return &Arbiter{env: env, queues: map[string][]*ticket{}, tickets: map[uint64]*ticket{}}
+// NewArbiter returns an arbiter without requests. catchUp is commitnotice.Notifier.AwaitAnnounced.
+func NewArbiter(env component.Env, catchUp func(context.Context) error) *Arbiter {
+	return &Arbiter{env: env, catchUp: catchUp, queues: map[string][]*ticket{}, tickets: map[uint64]*ticket{}}
 }
 
 // ServeTurn blocks until the sender has its turn, or ctx is done.
@@ -77,13 +79,17 @@ func (a *Arbiter) ServeTurn(ctx context.Context, _ string, body []byte) ([]byte,
 }
 
 // ServeEnd ends a turn that has changed none of its keys.
-func (a *Arbiter) ServeEnd(_ context.Context, _ string, body []byte) ([]byte, error) {
+func (a *Arbiter) ServeEnd(ctx context.Context, _ string, body []byte) ([]byte, error) {
 	var id uint64
 	err := peer.DecodeNumbers(body, &id)
-	if err == nil {
-		a.remove(id)
+	if err != nil {
+		return nil, err
 	}
-	return nil, err
+	// The turn may have changed a list of children, and a follower applies that write before the leader does.
+	// Without it, the leader's own calls would fail in each turn that follows a follower's.
+	_ = a.catchUp(ctx) // a stale tree only causes a conflict
+	a.remove(id)
+	return nil, nil
 }
 
 func (a *Arbiter) add(names []string) (*ticket, error) {
