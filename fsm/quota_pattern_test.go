@@ -153,7 +153,9 @@ func TestPatternsRejectExactlyTheWritesThatExceedThem(t *testing.T) {
 			}
 			want := exceeds(before.Tree, unlimited.Tree().Root(), nil)
 			err := m.write(operations...)
-			if errors.Is(err, ErrQuota) != want || errors.Is(before.CheckQuotas(unlimited.Tree(), nil), ErrQuota) != want {
+			// A removal is never refused, even if it moves a large element to an index that has a quota.
+			grows := slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind != OpRemoveAt && o.Kind != OpDelete })
+			if errors.Is(err, ErrQuota) != (want && grows) || errors.Is(before.CheckQuotas(unlimited.Tree(), nil), ErrQuota) != want {
 				t.Fatalf("seed %d, step %d: %+v under %+v: got %v, want a rejection: %t", seed, step, operations, quotas, err, want)
 			}
 			if want {

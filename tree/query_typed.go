@@ -108,7 +108,7 @@ func (s *shape) typedValue(i Item) Value {
 				elements = append(elements, inner.typedValue(child))
 			}
 		}
-		return arrayOf(elements)
+		return arrayOf(fitted(elements))
 	}
 	members := make([]member, 0, capacity)
 	for key, child := range i.Children() {
@@ -117,7 +117,15 @@ func (s *shape) typedValue(i Item) Value {
 			members = append(members, member{key, inner.typedValue(child)})
 		}
 	}
-	return objectOf(members)
+	return objectOf(fitted(members))
+}
+
+// fitted returns list without spare room, which a Value would keep although its memory estimate cannot see it.
+func fitted[T any](list []T) []T {
+	if len(list) == cap(list) {
+		return list
+	}
+	return append([]T(nil), list...)
 }
 
 // typed writes what s.typedValue would return.
