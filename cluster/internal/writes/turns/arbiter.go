@@ -86,7 +86,7 @@ func (a *Arbiter) ServeEnd(ctx context.Context, _ string, body []byte) ([]byte, 
 		return nil, err
 	}
 	// The turn may have changed a list of children, and a follower applies that write before the leader does.
-	// Without it, the leader's own calls would fail in each turn that follows a follower's.
+	// Without this wait, the leader's own calls would fail in each turn that follows a follower's.
 	_ = a.catchUp(ctx) // a stale tree only causes a conflict
 	a.remove(id)
 	return nil, nil
