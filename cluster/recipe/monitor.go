@@ -35,6 +35,17 @@ const (
 // Monitor reports the state of all recipes of a cluster as the metrics gstate_recipe_*, which docs/metrics.md lists.
 // Packages cluster/web and gstateprom include them; create a Monitor only for another monitoring system, and keep it
 // for the life of the node. It starts no goroutine, and is safe for concurrent use.
+//
+// A Monitor reports fewer than 2,900 series, however many recipes there are. Locks have none of their own. Of the queues,
+// the schedules and the sets of partitions, these have their own:
+//
+//   - the first 100 of each kind, in the order of their paths;
+//   - the 20 worst of the rest for each kind of trouble: a task that has waited for a minute, dead letters, a firing that
+//     is a minute overdue, a failed firing, unowned partitions, a reconciler's failing entries, and an entry that has
+//     waited or failed for a minute.
+//
+// All others, and paths over 512 bytes, share [OtherPaths]. A set of partitions without instances stores nothing, so a
+// Monitor reports it only if it has seen the set running. It remembers about 5,000 sets.
 type Monitor struct {
 	node MonitorNode
 

@@ -22,11 +22,19 @@
 // and certificate authentication, and package [example.com/gstate/cluster/web/page]
 // adds a web UI. For browsers and agents that may see only some records of a collection, use [Feed].
 //
-// Two settings of the surrounding [http.Server] need care. Its WriteTimeout should
-// be zero or longer than [MaxTimeout]. Its Shutdown method waits for open watches,
-// so give this handler's requests a context of their own, and cancel it when the shutdown begins.
-//
 // The API reference is docs/http-api.md.
+//
+// # The surrounding server
+//
+//   - [http.Server.Shutdown] waits for open watches. Give this handler's requests a context of their own, and cancel it
+//     when the shutdown begins. Closing the node first or canceling the server's BaseContext would fail your own requests too.
+//   - The server's WriteTimeout does not end watches, but it includes the time that other requests wait for the cluster.
+//     Leave it at zero or set it above [MaxTimeout], or responses will be lost.
+//   - [http.ServeMux] redirects paths with empty, "." or ".." segments before the handler can reject them. If clients
+//     might send such paths, do not put a ServeMux in front of the handler.
+//   - Middleware that wraps the [http.ResponseWriter] must give its wrapper an Unwrap method, and Flush if it buffers. If the
+//     wrapper has neither method, as with [http.TimeoutHandler], watches fail with status 500. If it has only Flush, the
+//     handler cannot set write deadlines, so only the server's own timeouts disconnect a stalled client.
 //
 // # Revocation
 //

@@ -6,7 +6,11 @@ import (
 
 const apiDescription = "The state tree of a gstate cluster. Send any request to any node, except that a mirror rejects membership changes. " +
 	"A write that fails with a code other than outcome_unknown was not applied, except that given_up covers only one attempt of a write that uses first-since. Unknown parameters and fields are rejected. " +
-	"A response omits an optional field that would be 0, false or empty. docs/http-api.md has the details."
+	"A response omits an optional field that would be 0, false or empty. " +
+	"Each caller has its own idempotency keys, and is identified by the author of its writes, or by its credential if it has no name. " +
+	"A repetition may differ from the first request only in timeout, progress, first-since and retry-since. " +
+	"A request that is rejected before it reaches the Raft log, such as with busy or at the memory limit, does not use up its key. " +
+	"docs/http-api.md has an introduction."
 
 // operationDoc holds what the OpenAPI description cannot derive from an endpoint.
 type operationDoc struct {
@@ -72,7 +76,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"id":   {stringSchema, "The member's ID."},
 	},
 	"header": {
-		"If-Match":         {stringSchema, "Proceed only if nothing at or below the path has changed after this revision, or after one in a list of entity tags. For an item, * requires that it exists."},
+		"If-Match":         {stringSchema, "Proceed only if nothing at or below the path has changed after this revision, or after one in a list of entity tags, which may be weak or unquoted. For an item, * requires that it exists."},
 		"If-None-Match":    {stringSchema, "With *, write only if the item does not exist. A read returns 304 if the item's ETag is in this list."},
 		api.IdentityHeader: {stringSchema, "The identity under which the revision to resume after was seen. If it has changed, the watch starts over with a reset."},
 		api.TimeHeader:     {stringSchema, "Adds the field time to each server-sent event. Send that of the last event, or 0. If the history was rolled back since, the watch starts over with a reset."},
@@ -90,7 +94,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"before":              {integerSchema, "List only changes before this revision, or audit records before this sequence number. Pass the previous page's next."},
 		"children":            {booleanSchema, "Also return the metadata of each child."},
 		"replace":             {booleanSchema, "Overwrite the item, which must exist, instead of merging into it."},
-		"merge":               {booleanSchema, "If true, merge into the item. If false, overwrite it. Without it, the request fails with status 409 if the two would differ."},
+		"merge":               {booleanSchema, "If true, merge into the item. If false, overwrite it. Without it, the request fails with status 409 if the two would differ. They differ if the body omits a stored field at any depth, has an object for a stored array, or lies below a leaf."},
 		"if-held":             {stringSchema, "PATH:TOKEN. Write only if the item at PATH is the one that revision TOKEN created."},
 		"ttl":                 {durationSchema, "Delete the item after this time."},
 		"ephemeral":           {durationSchema, "Delete the item when this node, not the client, shuts down or has been unreachable for this time."},
@@ -118,7 +122,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"progress":            {durationSchema, "Report progress at this interval of at least 1s: in events for an idle watch, and in events or 102 responses for a restore."},
 		"empty":               {booleanSchema, "Restore only into an empty tree."},
 		"list":                {booleanSchema, "Also list each mirror."},
-		api.RetryParameter:    {integerSchema, "A revision from before the first request with this Idempotency-Key. If the key may have been discarded since, or lost in a restore or recovery, the error is outcome_unknown."},
+		api.RetryParameter:    {integerSchema, "A revision from before the first request with this Idempotency-Key. If the key may have been discarded since, or lost in a restore or recovery, or if the cluster has not reached the revision, the error is outcome_unknown. Its write ID may then be 0-0, which cannot be resolved."},
 		"dry-run":             {booleanSchema, "Verify the backup and check it against the memory limit, or list the differences of a revert, and change nothing."},
 	},
 }

@@ -19,7 +19,9 @@ var lockRoutes = map[string]resource{
 		doc: operationDoc{
 			id: "acquireLock", summary: "Wait in turn for a lock, or campaign in an election", response: jsonNamed("Lock"),
 			note: "The body has either path, the lock, or entry, a child of the lock with a new random key. After wait, by default the timeout, " +
-				"the error is locked. An entry then keeps its place for one ttl: repeat the request with the error's revision as token.",
+				"the error is locked. An entry then keeps its place for one ttl: repeat the request with the error's revision as token. wait is at most 1m. " +
+				"Locks may nest, but cannot lie inside an array. If the path has another use, for example as a record or a queue, the error is wrong_kind. " +
+				"The routes of locks also work at a quota and at the memory limit.",
 			request: jsonOf(requestObject(schemas{
 				"path": ref("Path"), "entry": ref("Path"), "token": integerSchema, "ttl": durationSchema, "wait": durationSchema, "value": ref("Value"),
 			}, "ttl")),

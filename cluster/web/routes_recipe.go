@@ -12,6 +12,14 @@ import (
 const bulkNote = "Each write changes up to 512 tasks, also at a quota or the memory limit, so the request is not atomic. If it fails midway, the error says " +
 	"how many tasks are done. A repetition with the same Idempotency-Key does the rest, and spares newer tasks."
 
+// lettersNote describes the interventions that can change dead letters.
+const lettersNote = "The caller also needs write on any dead letters that the request changes. "
+
+// workerNote describes the fields that withWorker adds.
+const workerNote = "Send the same configuration as the queue's other workers. ttl is how long the worker owns the task: 15s by default, and at least 1s. " +
+	"After max_deliveries, by default 10, a task becomes a dead letter. backoff is the wait after the first failure, by default 0s, and doubles up to max_backoff, by default 1h. " +
+	"dead_letters is the path of the dead letters, on which the caller needs write. By default they lie within the queue."
+
 // recipeRoutes has the routes that list recipes, and those of queues and schedules.
 var recipeRoutes = map[string]resource{
 	"/v1/recipes": {http.MethodGet: {
@@ -49,21 +57,21 @@ var recipeRoutes = map[string]resource{
 		serve: (*handler).retryTasks, who: callers,
 		doc: operationDoc{
 			id: "retryTasks", summary: "Make a dead letter, a delayed task or all dead letters available",
-			note:    "The body has either key or all. The delivery count of a dead letter is reset. " + bulkNote,
+			note:    "The body has either key or all. The delivery count of a dead letter is reset. " + lettersNote + bulkNote,
 			request: recipeRequest(schemas{"key": stringSchema, "all": booleanSchema}), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
 		},
 	}},
 	"/v1/queue/cancel": {http.MethodPost: {
 		serve: (*handler).cancelTask, who: callers,
 		doc: operationDoc{
-			id: "cancelTask", summary: "Delete a task or a dead letter", note: "The worker of a running task is fenced.",
+			id: "cancelTask", summary: "Delete a task or a dead letter", note: lettersNote + "The worker of a running task is fenced.",
 			request: recipeRequest(schemas{"key": stringSchema}, "key"), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
 		},
 	}},
 	"/v1/queue/purge": {http.MethodPost: {
 		serve: (*handler).purgeQueue, who: callers,
 		doc: operationDoc{
-			id: "purgeQueue", summary: "Delete the tasks that are in one state", note: bulkNote,
+			id: "purgeQueue", summary: "Delete the tasks that are in one state", note: lettersNote + bulkNote,
 			request: recipeRequest(schemas{"state": {Type: "string", Enum: []string{api.TaskWaiting, api.TaskDelayed, api.TaskDead}}}, "state"), response: jsonNamed("Intervention"),
 			repeat: repeatedIntervention,
 		},
@@ -106,7 +114,9 @@ var recipeRoutes = map[string]resource{
 	"/v1/queue/put": {http.MethodPost: {
 		serve: (*handler).putTask, who: callers,
 		doc: operationDoc{
-			id: "putTask", summary: "Append a task to a queue", note: "The key in the response is empty if a pending task has the same unique key.",
+			id: "putTask", summary: "Append a task to a queue",
+			note: "delay or at postpones the first delivery. The key in the response is empty if a pending task has the same unique string. " +
+				"With unique_while_waiting, the first delivery frees that string. Tasks with the same sequence string are delivered one at a time, in order.",
 			request: recipeRequest(schemas{
 				"value": ref("Value"), "delay": durationSchema, "at": {Type: "string", Format: "date-time"},
 				"unique": stringSchema, "unique_while_waiting": {Type: "boolean"}, "sequence": stringSchema,
@@ -116,7 +126,9 @@ var recipeRoutes = map[string]resource{
 	"/v1/queue/take": {http.MethodPost: {
 		serve: (*handler).takeTask, who: callers,
 		doc: operationDoc{
-			id: "takeTask", summary: "Wait for a task, and own it for one TTL", note: "After wait, by default the timeout, the response has no task.",
+			id: "takeTask", summary: "Wait for a task, and own it for one TTL",
+			note: "After wait, which is the timeout by default and at most 1m, the response has no task. A client that disconnects while it waits uses no delivery. " +
+				"If the node has already sent the task, or cannot see the disconnection, the task is delivered again after its TTL. " + workerNote,
 			request: recipeRequest(withWorker(schemas{"wait": durationSchema})), response: jsonNamed("TaskTaken"),
 			repeat: repetition{ignoresKey: true, text: "A repetition takes another task. The task of a lost response is delivered again after its TTL."},
 		},
@@ -141,7 +153,9 @@ var recipeRoutes = map[string]resource{
 	"/v1/queue/fail": {http.MethodPost: {
 		serve: (*handler).failTask, who: callers, exempt: always,
 		doc: operationDoc{
-			id: "failTask", summary: "Return a task to its queue, or make it a dead letter", note: "With postpone, the delivery does not count.",
+			id: "failTask", summary: "Return a task to its queue, or make it a dead letter",
+			note: "The task returns after the backoff. After the last delivery, or with give_up, it becomes a dead letter. " +
+				"With postpone, it returns after that duration, which may be 0s, and the delivery does not count. " + workerNote,
 			request: recipeRequest(withDelivery(schemas{"reason": stringSchema, "give_up": booleanSchema, "postpone": durationSchema}), "key", "token"), response: jsonNamed("WriteResult"),
 			repeat: repeatedFinish,
 		},

@@ -36,7 +36,7 @@ type Keys struct {
 // Load returns the keys that encrypt to recipients, which are public keys such as age1..., and
 // decrypt with the private keys in identityFile, as age-keygen writes it. Either may be
 // empty, but a recipient may not. The file may be UTF-8, or UTF-16 with a byte order mark.
-// Errors never quote a key.
+// Either all recipients or none must be post-quantum keys, which begin with age1pq1. Errors never quote a key.
 func Load(recipients []string, identityFile string) (*Keys, error) {
 	k := &Keys{public: strings.Join(slices.Sorted(slices.Values(recipients)), "\n")}
 	if slices.ContainsFunc(recipients, func(r string) bool { return strings.TrimSpace(r) == "" }) {

@@ -1,4 +1,3 @@
-// Package s3 stores backups in Amazon S3 or compatible storage.
 package s3
 
 import (

@@ -10,7 +10,8 @@
 // Every call blocks until it has a response, its context is done, or
 // [Config.Timeout] has passed. A value to write is converted by [tree.ValueOf],
 // except that a [encoding/json.RawMessage] that is the whole value is sent as it is,
-// and so can contain links. Results have the types of package [api].
+// and so can contain links. Results have the types of package [api]. A response or an
+// event of more than 1 GiB fails with [ErrTooLarge].
 //
 // # Failover
 //

@@ -32,8 +32,33 @@
 // packages web and couch. "burst" is how many it may send at once, by default the number
 // in its rate. Further requests get status 429.
 //
-// See "Access control" in docs/security.md for the permission that each request
-// needs.
+// # What permissions cover
+//
+// The OpenAPI description and docs/http-api.md list the permission that each request needs. In addition:
+//
+//   - A query or watch needs read on every path that a link or "#" leads it to. With rev or at, it needs read and history on
+//     the targets that its links had at that revision.
+//   - Without history, a watch resumes with a reset, unless nothing at its paths has changed. For a missing path, the nearest
+//     existing ancestor must not have gained or lost a child. Locks and queues do not need history.
+//   - A "matches" condition with a shape needs read on the root, because the links that it follows are known only when it is applied.
+//   - All recipes share the room that the operation "consume" uses, so grant declare only to callers that you trust not to
+//     fill that room. Locks need only write.
+//   - The operations in "on-leave" need write when they are registered. They are not checked again when they run.
+//   - A set below a leaf replaces that leaf with an object. That needs write on the leaf, unless it is null.
+//   - The error for a recipe's path names its present use only if the caller may read the top-level item above that path.
+//   - The query with which a client probes for a quorum needs no permission. It tells an authenticated caller only the
+//     current revision.
+//   - "metrics" on the root allows all metrics, and nothing else. Other callers see the path of a cursor or a setting in a
+//     metric only if they may read it.
+//
+// # Counting requests
+//
+// Each request counts once against a rate limit, including a transaction, a bulk write or a watch. A batch counts once for
+// each of its calls, and a watch again whenever it resumes. Reloading the policy applies a new rate, but the caller's recent
+// requests still count. Restarting the node resets the count.
+//
+// A refused request is told to wait for at least 1 s. The Go client and the CLI therefore cannot reach the full rate if
+// "burst" is less than the number of requests allowed per second.
 //
 // # Exemptions from a rate limit
 //

@@ -39,6 +39,11 @@ need --temporary. import names each YAML value that it stores in another
 spelling, such as 1.20, which is the number 1.2. It refuses other formats, such
 as KEY=VALUE lines, INI, TOML and CSV, and YAML that is one unquoted string.
 
+A YAML file must have one document, which is read as version 1.2: timestamps,
+yes and no are strings, and !!binary is a byte string. Numbers on which parsers
+disagree, such as 0644, 1_000 and 0b1, are rejected. Consul's flags are not
+imported.
+
 With --prefix, import replaces only the item at that path, in one ordinary
 write of at most 4 MiB. --if-empty and --if-unmodified then apply to that item.
 

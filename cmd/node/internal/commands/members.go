@@ -29,6 +29,9 @@ enough, also that of a follower or a mirror. Only the leader knows when each
 member last responded to it and how many log entries it is behind. If
 there are mirrors, a second table has their number and worst lag by member.
 
+HEALTH is ok, short of CPU, disk low, not ready or unreachable. If several
+apply, it is the last of them. It is unknown if the poll has no report.
+
 The subcommands other than list and mirrors change the membership. They work
 on any member, return when the change is committed, and are idempotent.`,
 		Example: `  node members

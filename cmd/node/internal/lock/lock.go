@@ -66,8 +66,8 @@ reject any token lower than the highest it has seen.
 
 The queue entry is a lease that is refreshed three times per --ttl. If this
 process dies, the next waiter acquires the lock after about one TTL. If the
-lease cannot be refreshed, COMMAND gets SIGTERM and then SIGKILL before
-another process can acquire the lock.
+lease cannot be refreshed, COMMAND gets SIGTERM at 80% of the TTL and SIGKILL
+at 95%, before another process can acquire the lock.
 
 COMMAND inherits standard input and output. It runs in its own process group,
 which receives forwarded signals. In the foreground of a terminal, COMMAND
@@ -75,8 +75,16 @@ stays in the current process group instead, so that it can use the terminal
 and receives Ctrl-C directly.
 
 On Linux, every process that COMMAND starts, including daemons, is stopped
-when COMMAND exits, the lock is lost or this process is killed. Other Unix
-systems stop only COMMAND's own group, and nothing if this process is killed.
+when COMMAND exits, the lock is lost or this process is killed. Those that
+outlive COMMAND get SIGTERM, and SIGKILL after 5 s, before the lock is
+released. Other Unix systems stop only COMMAND's own group. Windows stops only
+COMMAND, without a grace period. Outside Linux, nothing is stopped if this
+process is killed, or while it is paused.
+
+lock cannot stop another user's processes, or work that COMMAND has handed to
+a service such as systemd or Docker. If both lock and its helper process
+lock-supervisor are killed, COMMAND stops but its descendants keep running.
+The lock is not reentrant.
 
 Exit status: that of COMMAND, or 128+n if signal n terminated it, or:
 

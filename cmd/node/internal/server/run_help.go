@@ -24,6 +24,12 @@ flag can also be set by an environment variable (--snapshot-age is
 GSTATE_SNAPSHOT_AGE) or in a config file (--config). Flags override the
 environment, which overrides the file.
 
+An empty value is often the result of an unset shell variable. It is an error
+on the command line for --backup-to, --backup-recipient, --restore-from,
+--certs, --policy and --config. An empty environment variable or config key
+counts as unset, but is an error if that would expose data, as with an empty
+backup-recipient beside backup-to.
+
 Without --certs, the node uses no TLS, accepts only loopback addresses, and
 gives every local client full access. With --certs, all ports use TLS: nodes
 authenticate each other, and clients need a certificate or a token listed in
