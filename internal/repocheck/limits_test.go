@@ -14,7 +14,7 @@ import (
 )
 
 // TestDocumentationStatesTheLimitsOfTheCode compares each value in the table of docs/limits.md
-// with the constant that its row names.
+// with the constant that its row names, which must be exported.
 func TestDocumentationStatesTheLimitsOfTheCode(t *testing.T) {
 	units := map[string]int64{"": 1, "bytes": 1, "units": 1, "ms": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "s": int64(time.Second)}
 	heading := regexp.MustCompile(`^\| (Limit \||\*\*)`)
@@ -38,6 +38,9 @@ func TestDocumentationStatesTheLimitsOfTheCode(t *testing.T) {
 		if err != nil || !known {
 			t.Errorf("this row has an invalid number or unit: %s", line)
 			continue
+		}
+		if !token.IsExported(row[4]) {
+			t.Errorf("this row names an unexported constant: %s", line)
 		}
 		if want := source.constant(t, row[3], row[4]); constant.Compare(constant.MakeInt64(number*unit), token.NEQ, want) {
 			t.Errorf("docs/limits.md says %s %s, but %s.%s is %v", row[1], row[2], row[3], row[4], want)
