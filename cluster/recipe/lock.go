@@ -110,10 +110,14 @@ func (h *Held) Path() tree.Path { return h.lease.path }
 // [cluster.ErrConflict], so test for ErrLost first.
 func (h *Held) Condition() cluster.Condition { return h.lease.held() }
 
-// Context returns a context that is canceled before the lock can pass to another
-// holder: when [Held.Unlock] is called, or when the lease is lost, in which case
-// [context.Cause] matches [ErrLost]. It has the values of the context passed to
-// Lock, but not that context's deadline or cancellation.
+// Context returns a context that is canceled when [Held.Unlock] is called, or when the
+// lock is lost, in which case [context.Cause] matches [ErrLost]. It has the values of the
+// context passed to Lock, but not that context's deadline or cancellation.
+//
+// If the lease cannot be refreshed, the context ends before the lease expires, and so before
+// the lock passes to another holder. That order does not hold if someone breaks the lock, or if
+// an item that contains the lock is deleted or expires: the next holder can then start before
+// this node has learned of the loss. Guard writes with [Held.Condition] or [Held.Token].
 //
 // Its Err method checks the clock, so a process that resumes from a pause sees the
 // expiry even before its timers fire.

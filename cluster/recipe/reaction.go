@@ -120,8 +120,8 @@ func reads(query tree.Query, path tree.Path) (affected bool) {
 // delivered again, so react must be idempotent. One way is to store the highest
 // Revision handled along with its effects.
 //
-// react's context is canceled when ctx is done and before another instance can take
-// over, and react must then return promptly. Fence its writes with
+// react's context is canceled when ctx is done or the instance loses its lease, as described
+// at [Held.Context], and react must then return promptly. Fence its writes with
 // [Change.Condition] or [Change.Token].
 //
 // If react returns an error or panics, it is called again with the same change

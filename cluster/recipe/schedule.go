@@ -134,7 +134,7 @@ func newSchedule(node Node, path tree.Path, cfg ScheduleConfig) *Schedule {
 // timetable has missed if that is earlier. While instances with different timetables run, the
 // times of all of them fire, and a time that they share fires once.
 //
-// fire's context is canceled when ctx is done, and before another instance can repeat the firing.
+// fire's context is canceled when ctx is done or the firing's lease is lost, as described at [Held.Context].
 // If the instance crashes, or fire returns an error after that cancellation, the same time is fired
 // again, whatever [ScheduleConfig.Missed] says, within the limit of [ScheduleConfig.Attempts]. Use
 // [Firing.Commit] for writes that must happen exactly once. Any other error or panic is recorded as
