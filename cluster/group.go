@@ -12,6 +12,9 @@ import (
 // tenants.acme.apps.shop, and key order is the order of the paths. Write an entry through [Group.Ref].
 // To search one parent, also in a transaction, use a Map.
 //
+// For a [View] of the entries, use a query with a pattern, such as "tenants[match *.apps.* keyed] $value". Its keys are
+// relative, such as acme.apps.shop, so pass the text of a child's whole path to Ref.
+//
 // A Group holds no data and is safe for concurrent use. Create it with [NewGroup].
 type Group[T any] struct {
 	handle groupHandle

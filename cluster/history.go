@@ -51,6 +51,10 @@ type MemoryHistory struct{ files history.Memory }
 // Otherwise it matches the cause of ctx or [ErrClosed], or comes from the operating system. If ctx
 // ended during a wait for memory, the error also matches [ErrBusy]. While the process has no free file descriptor,
 // reading the history that is on disk fails, which can be all but the newest 2 MiB.
+//
+// A member skips the files of its history that have no change of the requested items, once it has read them
+// since its start. If a change is missing and a member that may have it is down, TreeAt waits three election
+// timeouts for that member before it treats the change as lost.
 func (n *Node) TreeAt(ctx context.Context, revision uint64, queries ...tree.Query) (*tree.Tree, error) {
 	if _, err := n.ReadAt(ctx, revision); err != nil {
 		return nil, err
@@ -199,8 +203,12 @@ func HoldHistory(path tree.Path) Op { return bareOp(fsm.OpHoldHistory, path) }
 // that are down, and regardless of cursors. The revision itself stays readable. Members stop
 // serving the older revisions when they apply the call, and delete them within a second or so.
 // Within two hours, the values that were removed up to the revision have also left the Raft log and
-// the snapshots of every running member. A member takes longer while another node is catching up from
-// its log. The values remain in backups.
+// the snapshots of every running member. The values remain in backups.
+//
+// A member takes longer while another node is catching up from its log. One that was down, cut off from
+// the quorum or without disk space for a snapshot finishes within 45 minutes after it has caught up and
+// has space. To erase values, a member keeps only two snapshots and the log since the older one, so a
+// node that was away for more than 30 minutes may need a snapshot.
 //
 // CompactHistory is idempotent, and blocks and fails as [Node.Apply] does. The error matches
 // [ErrInvalid] for a future revision.

@@ -88,6 +88,8 @@ const MinSessionTTL = time.Second
 // exist, and with [ErrWrongKind] if it is inside an array.
 //
 // Each item has its own ttl, which counts from this write or a later keepalive.
+// The items of one node can have 64 different TTLs. Further TTLs are rounded up by at
+// most an eighth.
 //
 // Expiry only deletes the items: the node keeps working, and its next Ephemeral
 // starts a new lease. Another session, such as that of a restarted node, takes an item

@@ -43,6 +43,10 @@
 //   - Consecutive revisions. Each command that changes the tree gets the next revision. A restore
 //     or a large revert can skip revisions. A revert does so only if it is concurrent with other
 //     writes. Commands that change nothing get no revision. Test: TestRevisionsAreConsecutive.
+//   - Prepared restores. A replica that builds a restored tree in the background arrives at the same
+//     state as one that does not. Test: TestPreparationDoesNotChangeTheResult.
+//   - Prepared reverts. The same holds for the items of a large revert. Test:
+//     TestPreparationDoesNotChangeARevert.
 //   - Bounded follow-up work. Lease expiry, removal of dependents and on-leave operations happen in
 //     the same revision up to a limit, and continue with later ticks. Test:
 //     TestExpiriesPerTickAreBounded.

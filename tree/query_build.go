@@ -316,6 +316,10 @@ func formsOf(conditions []Condition) []any {
 // compare numbers with numbers, bytes with bytes or base64 strings, a Path with links or
 // arrays of keys, and other values with their own kind. A missing field satisfies only
 // [Operand.Differs] and [Operand.Missing].
+//
+// RFC 3339 timestamps compare chronologically, and other strings byte by byte. A timestamp
+// that is compared with another string is first converted to UTC, so AtLeast("2026-03-01")
+// selects from midnight UTC.
 type Operand struct{ text string }
 
 // Field returns the operand for a path relative to each child, in the syntax of

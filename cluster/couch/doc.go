@@ -23,6 +23,51 @@
 // See docs/couchdb.md for the endpoints, the data mapping and the differences from
 // CouchDB.
 //
+// # Documents
+//
+// An object is a document if it has a field _rev or v. A field v does not make it one if the object
+// contains documents with a stored _rev, so writing the document john.v.doe does not turn john into a
+// document. Deleting such a document leaves the item "_.container": true in its parent, for the same purpose.
+//
+// Clients see a link to anything outside the database as null. A write that leaves such a null in place
+// keeps the link. To remove the link, omit the field or give it another value. Elements of an array that
+// have such links can be moved or removed, but a write fails with status 403 if it is unclear which of them
+// remain, as after an edit of one. A write also keeps a service's fields that begin with _, which clients
+// do not see.
+//
+// A document that a client deletes with "_deleted": true keeps its other fields for replication filters,
+// unless they exceed a quota or limit. The request _bulk_docs of a revoked caller is refused as a whole or,
+// once one of its documents is written, completed.
+//
+// Local documents are deleted with their database, and writing one creates a missing database. That write
+// fails if it does not fit in what is left of the database's quota. Other writes do not count the local
+// documents, so a database and its local documents together can reach twice the quota.
+//
+// # Feeds
+//
+// A feed's heartbeat is at least 1 s, and its timeout at most 60 s. A feed that would wait gets status 429
+// when the port is short of connections or file descriptors. A longpoll feed that finds changes is still served.
+//
+// A sequence includes a hash of the cluster's identity and the time of the database's last change, so the
+// sequence of one row can differ between responses. If a service removes a database's item, only an open
+// feed without style=all_docs reports the deletions.
+//
+// The first listing or feed on a node scans the database, and builds an index of about 100 bytes per
+// document, plus its ID. Later pages cost time in proportion to their size.
+//
+// # History copies
+//
+// Once a database has had a feed or a replicator, _local._known.DATABASE has a copy of each document's
+// revision history. A copy is two items, and takes about 55 bytes, plus the ID and 33 bytes for each revision.
+// A feed writes the missing copies and tombstones before it responds, about 600 in each write. Without a
+// quorum or at a limit, it waits at most 6 s, and leaves them to a later feed.
+//
+// If a device resolves a conflict by deleting the cluster's branch, or revives a deleted document with an
+// offline edit, the cluster keeps the deletion as another leaf of the revision tree. That leaf replicates, and
+// removes the old branch from the other devices too. The latest 100 such leaves of each document are stored with
+// the copies. A push that adds one fails with status 507 unless all of them fit in what is left of the
+// database's quota.
+//
 // # Guarantees
 //
 //   - An update with a stale _rev gets status 409. The cluster decides that at apply time, whatever

@@ -161,6 +161,7 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 // An instance that takes over a partition reads from the history which entries were deleted while the partition had no owner,
 // or shortly before: within a minute plus [ReconcilerConfig.Grace] and [PartitionsConfig.TTL]. After a crash, the minute
 // ends with an earlier write, so an outage of the cluster does not use it up. Each such entry gets a call, even if it has had one.
+// That search takes about as much CPU time as applying the collection's changes of that period did, but delays no other call.
 // If an instance gives up a partition while deletions have needed a call for a minute, or loses its lease while any needs one,
 // it calls [ReconcilerConfig.Failed] once for that partition, with an empty key and [ErrLost]. If the history lacks a part of the
 // period that a takeover reads, as after [cluster.Node.CompactHistory], and entries may have been deleted in it, Failed gets an empty

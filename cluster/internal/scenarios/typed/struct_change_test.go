@@ -136,8 +136,8 @@ func changeCards(t *testing.T, c *clustertest.Cluster, steps string) (lost strin
 
 func removeOldCardFields(ctx context.Context, t *testing.T, node *cluster.Node) {
 	type obsolete struct {
-		Name json.RawMessage `json:"name,omitempty"`
-		Size json.RawMessage `json:"size,omitempty"`
+		Name json.RawMessage `json:"name,omitempty,case:strict"`
+		Size json.RawMessage `json:"size,omitempty,case:strict"`
 	}
 	old := cluster.NewMap[obsolete](node, migratedPath)
 	scenarios.Must(old.Migrate(ctx, func(obsolete) (obsolete, error) { return obsolete{}, nil }))
@@ -146,4 +146,36 @@ func removeOldCardFields(ctx context.Context, t *testing.T, node *cluster.Node) 
 			t.Errorf("%s still has %s, %v", entry.Key, entry.Value, err)
 		}
 	}
+}
+
+// This is "Removing a field" of docs/typed-data.md.
+func TestStrictFieldRemovesOnlyItsOwnSpelling(t *testing.T) {
+	type loose struct {
+		UserID json.RawMessage `json:"userID,omitempty"`
+	}
+	type strict struct {
+		UserID json.RawMessage `json:"userID,omitempty,case:strict"`
+	}
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node := c.Node("a")
+		got, want := withoutFieldsOf[strict](t, node), `{"both":{"n":1,"userId":2},"other":{"n":1,"userId":2}}`
+		if got != want {
+			t.Errorf("with case:strict, got %s, want %s", got, want)
+		}
+		got, want = withoutFieldsOf[loose](t, node), `{"both":{"n":1},"other":{"n":1}}`
+		if got != want {
+			t.Errorf("without case:strict, got %s, want %s", got, want)
+		}
+	})
+}
+
+// withoutFieldsOf stores records with two spellings of a key, and returns what remains once a migration has cleared T.
+func withoutFieldsOf[T any](t *testing.T, node *cluster.Node) string {
+	scenarios.Must(node.Put(t.Context(), migratedPath, map[string]map[string]int{
+		"both":  {"n": 1, "userID": 1, "userId": 2},
+		"other": {"n": 1, "userId": 2},
+	}))
+	scenarios.Must(cluster.NewMap[T](node, migratedPath).Migrate(t.Context(), func(T) (cleared T, _ error) { return cleared, nil }))
+	records, _ := node.Tree().Get(migratedPath)
+	return records.Value().String()
 }
