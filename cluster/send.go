@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"example.com/gstate/cluster/internal/writes/idempotency"
@@ -99,14 +100,26 @@ func (d *declaration) Complete(state *fsm.State) (declare fsm.Declare, send bool
 	return declare, err == nil && d.recordable(), nil
 }
 
+// bodyBuffers has the buffers of commands that have been answered.
+var bodyBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// pooledBodyBytes is the largest buffer that is used again. The node's account does not cover the pool.
+const pooledBodyBytes = 4 << 10
+
 // sendCommand encodes and submits a command without changing it.
 func (n *Node) sendCommand(ctx context.Context, command *fsm.Transaction) (fsm.Answer, error) {
-	body, err := fsm.EncodeBody(*command)
+	buf := bodyBuffers.Get().(*[]byte)
+	body, err := fsm.EncodeBodyInto(*buf, *command)
 	if err != nil {
 		return fsm.Answer{}, err
 	}
 	if err := n.admit(ctx, *command); err != nil {
 		return fsm.Answer{}, err
 	}
-	return n.submit(ctx, fsm.KindApply, body)
+	answer, err := n.submit(ctx, fsm.KindApply, body)
+	if err == nil && cap(body) <= pooledBodyBytes { // after an error, the outbox may still have the body
+		*buf = body
+		bodyBuffers.Put(buf)
+	}
+	return answer, err
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"example.com/gstate/tree"
 )
@@ -16,11 +17,16 @@ import (
 // EncodeBody validates t and returns the body of a [KindApply] command. The error
 // wraps [tree.ErrInvalid], or [tree.ErrTooLarge] if a limit such as
 // [MaxCommandBytes] or [MaxCost] is exceeded.
-func EncodeBody(t Transaction) ([]byte, error) {
+func EncodeBody(t Transaction) ([]byte, error) { return EncodeBodyInto(nil, t) }
+
+// EncodeBodyInto is like [EncodeBody], but overwrites buf and returns its memory if the body fits.
+//
+// It is exported for gstate's own packages.
+func EncodeBodyInto(buf []byte, t Transaction) ([]byte, error) {
 	if err := t.Validate(); err != nil {
 		return nil, err
 	}
-	body := appendBody(make([]byte, 0, usualBodyBytes), t)
+	body := appendBody(slices.Grow(buf[:0], usualBodyBytes), t)
 	if len(body) > MaxCommandBytes-MaxHeaderBytes {
 		return nil, fmt.Errorf("%w: command has %d bytes, the limit is %d; split it into several writes", tree.ErrTooLarge, len(body)+MaxHeaderBytes, MaxCommandBytes)
 	}

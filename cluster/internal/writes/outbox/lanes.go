@@ -85,6 +85,7 @@ func (l *lanes) putBack(writes []*write) {
 
 // take removes up to one batch of the oldest writes, and drops the abandoned ones among them.
 func (l *lanes) take() (taken []*write) {
+	taken = slices.Grow(taken, min(l.len(), batchCommands))
 	bytes, removed := 0, 0
 	for _, from := range [...]lane{l.first, 1 - l.first} {
 		seen := 0

@@ -51,6 +51,8 @@ type Outbox struct {
 	// used is closed when the first session is open.
 	used     chan struct{}
 	markUsed func()
+	// spare has writes whose callers have received the result; see write.finish.
+	spare *sync.Pool
 	// Waits, Forwards, Applies and All record write latency: in the queue, until the
 	// leader's response, until applied locally, and in total. Every write in a batch
 	// is recorded with the latency of the oldest.
@@ -114,6 +116,7 @@ type Leaders interface {
 
 // Router is the part of *Forwarder that an Outbox uses.
 type Router interface {
+	// Route may go on reading commands after it has returned an error, but not after a result.
 	Route(ctx context.Context, leader string, commands [][]byte) (propose.Result, error)
 	AwaitApplied(ctx context.Context, result propose.Result) error
 }
@@ -133,7 +136,7 @@ type write struct {
 	// times holds the timestamps of the write's batch.
 	times *writeTimes
 	state atomic.Int32
-	// done is closed when answer and err are set.
+	// done has capacity 1, and gets a value when answer and err are set.
 	done   chan struct{}
 	answer fsm.Answer
 	err    error
@@ -151,15 +154,17 @@ const (
 // New returns an outbox that sends nothing until Run is called.
 func New(opt Options) *Outbox {
 	o := &Outbox{opt: opt, queued: make(chan struct{}, 1), used: make(chan struct{})}
+	o.spare = &sync.Pool{New: func() any { return &write{done: make(chan struct{}, 1)} }}
 	o.mu.queue.account = opt.Account
 	o.markUsed = sync.OnceFunc(func() { close(o.used) })
 	return o
 }
 
 // Submit sends one exactly-once command, and waits for its result until ctx is done. The error matches
-// ErrOutcomeUnknown if the command may have been applied.
+// ErrOutcomeUnknown if the command may have been applied. The caller may reuse body only if the error is nil.
 func (o *Outbox) Submit(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
-	w := &write{kind: kind, body: body, author: cmp.Or(author.Of(ctx), o.opt.Author), since: time.Now(), done: make(chan struct{})}
+	w := o.spare.Get().(*write)
+	w.kind, w.body, w.author, w.since = kind, body, cmp.Or(author.Of(ctx), o.opt.Author), time.Now()
 	w.lane, w.rejectable = classify(kind, body)
 	if err := o.enqueue(ctx, w); err != nil {
 		o.report(ctx, Trace{Queued: w.since, Err: err})
@@ -183,15 +188,18 @@ func (o *Outbox) report(ctx context.Context, trace Trace) {
 	}
 }
 
-// await waits for the result of a write, and fills in the trace.
+// await waits for the result of a write, and fills in the trace. The caller must not use w afterwards.
 func (o *Outbox) await(ctx context.Context, w *write, trace *Trace) (fsm.Answer, error) {
 	select {
 	case <-w.done:
 		if w.times != nil {
 			trace.ID, trace.Sent, trace.Committed, trace.Applied = w.id, w.times.sent, w.times.committed, w.times.applied
 		}
-		return w.answer, w.err
-	case <-ctx.Done():
+		answer, err := w.answer, w.err
+		*w = write{done: w.done}
+		o.spare.Put(w)
+		return answer, err
+	case <-ctx.Done(): // the queue or a batch still has w, so it is never reused
 	}
 	if w.state.Swap(writeAbandoned) == writeWaiting {
 		o.noteAbandoned()
@@ -320,10 +328,10 @@ func (o *Outbox) Close(err error) {
 }
 
 // finish delivers the result to the caller. It drops the body, because the write
-// may be retained for Outcome.
+// may be retained for Outcome. It must be the outbox's last use of w, which may become another write at once.
 func (w *write) finish(answer fsm.Answer, err error) {
 	w.answer, w.err, w.body = answer, err, nil
-	close(w.done)
+	w.done <- struct{}{}
 }
 
 // RejectQueued fails all writes that were not sent. Call it once Run has returned.

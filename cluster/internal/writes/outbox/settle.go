@@ -15,12 +15,15 @@ import (
 // route makes one attempt to commit a batch. If settled is true, Settle has completed the batch
 // meanwhile, and the caller must not use it anymore.
 func (o *Outbox) route(ctx context.Context, leader string, b *batch) (result propose.Result, settled bool, err error) {
-	commands := b.commands()
+	encoded := b.encode()
 	early := o.opt.AppliesEarly != nil && o.opt.AppliesEarly(leader)
 	if early {
 		o.swapOffered(b, true)
 	}
-	result, err = o.opt.Router.Route(ctx, leader, commands)
+	result, err = o.opt.Router.Route(ctx, leader, encoded.commands)
+	if err == nil { // otherwise the commands may still be in the proposer's queue
+		encoded.release()
+	}
 	return result, early && !o.swapOffered(b, false), err
 }
 

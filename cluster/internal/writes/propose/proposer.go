@@ -111,7 +111,7 @@ func New(r Raft, roundTrip func() time.Duration) *Proposer {
 }
 
 // Propose submits commands and waits for their results until ctx is done. If
-// WasNotProposed(err) is true, none of them is in the log.
+// WasNotProposed(err) is true, none of them is in the log. The caller may reuse commands only if err is nil.
 func (p *Proposer) Propose(ctx context.Context, commands [][]byte) (Result, error) {
 	batch := &proposal{commands: commands, result: make(chan Result, 1)}
 	for _, command := range commands {
@@ -251,12 +251,15 @@ func (p *Proposer) more(ctx context.Context, commands, bytes int) *proposal {
 
 // entriesOf splits a group's commands into one or more log entries.
 func entriesOf(batch []*proposal) (entries [][][]byte) {
-	var commands [][]byte
-	bytes := 0
+	count, bytes := 0, 0
+	for _, proposal := range batch {
+		count += len(proposal.commands)
+	}
+	commands := make([][]byte, 0, count)
 	for _, proposal := range batch {
 		for _, command := range proposal.commands {
 			if bytes += lengthBytes + len(command); bytes > EntryBytes && len(commands) > 0 {
-				entries, commands, bytes = append(entries, commands), nil, lengthBytes+len(command)
+				entries, commands, bytes = append(entries, commands), commands[len(commands):], lengthBytes+len(command)
 			}
 			commands = append(commands, command)
 		}
