@@ -35,6 +35,9 @@ func (b *batch) run(logs []*raft.Log, responses []any) (n int, err error) {
 			err = fmt.Errorf("applying entries %d to %d: panic: %v\n%s", logs[0].Index, logs[len(logs)-1].Index, cause, debug.Stack())
 		}
 	}()
+	if len(logs) > 1 { // growing for each entry would copy the changes of the earlier ones
+		b.draft.reserve(countCommands(logs))
+	}
 	for ; n < len(logs) && b.draft.edit.JournalBytes() < b.draft.journalLimit/journalPublishShare && !b.draft.restored; n++ {
 		responses[n] = b.entry(logs[n])
 	}
@@ -46,6 +49,23 @@ func (b *batch) run(logs []*raft.Log, responses []any) (n int, err error) {
 		b.state.Changes = b.draft.listChanges()
 	}
 	return n, nil
+}
+
+// maxReservedCommands limits what a batch allocates before it has verified and applied its entries.
+const maxReservedCommands = 4096
+
+// countCommands returns the number of commands in the first entries, up to maxReservedCommands.
+func countCommands(logs []*raft.Log) (n int) {
+	for _, log := range logs {
+		if log.Type != raft.LogCommand || len(log.Data) < entryHeaderBytes {
+			continue
+		}
+		entry, _ := parseEntry(log.Data) // applying the entry reports the error
+		if n += entry.commands.count; n >= maxReservedCommands {
+			return maxReservedCommands
+		}
+	}
+	return n
 }
 
 // entry applies one log entry. An unreadable entry stops the machine and leaves the

@@ -258,11 +258,16 @@ func (d *Draft) listChanges() []Change {
 	if d.journalOverflowed() {
 		return nil
 	}
-	changes := slices.Clip(d.changes)
-	if len(changes) <= cap(d.changes)/4*3 {
-		changes = append([]Change{}, changes...) // commands that changed nothing must not retain memory
+	changes, journal := slices.Clip(d.changes), d.edit.Journal()
+	// Commands that changed nothing must not retain what reserve has allocated for them.
+	sparse := cap(d.changes) / 4 * 3
+	if len(changes) <= sparse {
+		changes = append([]Change{}, changes...)
 	}
-	journal, begin := d.edit.Journal(), changeEnd{}
+	if len(journal) <= sparse {
+		journal = slices.Clone(journal)
+	}
+	var begin changeEnd
 	for i, end := range d.ends {
 		changes[i].Writes = journal[begin.writes:end.writes]
 		if begin.expelled < end.expelled {

@@ -109,10 +109,15 @@ func decodeEntry(entry []byte, known Level) (e decodedEntry, err error) {
 	if entry[0] != entryVersion && (entry[0] != stampedVersion || known < StampLevel) {
 		return e, fmt.Errorf("%w: entry version %d is not supported by this release", tree.ErrVersion, entry[0])
 	}
-	d := decoder{rest: entry[entryHeaderBytes:]}
-	if crc32.Checksum(d.rest, castagnoli) != binary.LittleEndian.Uint32(entry[1:]) {
+	if crc32.Checksum(entry[entryHeaderBytes:], castagnoli) != binary.LittleEndian.Uint32(entry[1:]) {
 		return e, fmt.Errorf("%w: checksum mismatch in an entry of %d bytes", tree.ErrCorrupt, len(entry))
 	}
+	return parseEntry(entry)
+}
+
+// parseEntry is like decodeEntry, but checks neither the version nor the checksum. The entry must have a header.
+func parseEntry(entry []byte) (e decodedEntry, err error) {
+	d := decoder{rest: entry[entryHeaderBytes:]}
 	if entry[0] == stampedVersion {
 		e.time = int64(d.uvarint())
 		e.authors = decodeList(&d, unlimited, func(d *decoder) authorRun {

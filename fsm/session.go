@@ -228,7 +228,7 @@ func (s *session) advanceFloor(floor uint64) {
 		return
 	}
 	drop := min(floor-s.floor, uint64(len(s.answers)))
-	if rest := s.answers[drop:]; uint64(len(rest)) > drop {
+	if rest := s.answers[drop:]; uint64(len(rest)) > 4*drop {
 		clear(s.answers[:drop]) // the array would keep their results alive
 		s.answers = rest
 	} else {

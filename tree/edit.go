@@ -254,7 +254,7 @@ func (e *Edit) writer(exact bool) writer {
 	e.created, e.removed = 0, 0
 	w := writer{owner: e.owner, revision: e.revision + 1, exact: exact, created: &e.created, removed: &e.removed}
 	if e.journaling {
-		e.undo.begin()
+		e.undo.begin(cap(e.journal) - len(e.journal))
 		w.undo = &e.undo
 	}
 	return w

@@ -113,9 +113,6 @@ func (e *Edit) JournalBytes() int64 { return e.journalBytes }
 func (e *Edit) GrowJournal(n int) {
 	if e.journaling {
 		e.journal = slices.Grow(e.journal, n)
-		if cap(e.undo.steps)-len(e.undo.steps) < n*undoStepBytes {
-			e.undo.reserve(n)
-		}
 	}
 }
 
