@@ -118,8 +118,25 @@ func (l lifetimeIndex) countBeneath(path tree.Path) int {
 		return 0
 	}
 	l.cost.charge(checkCost/2 + pathCost(path))
+	if !l.mayListBeneath(path) {
+		return 0
+	}
 	indexed, _ := l.edit.Get(beneath(path))
 	return indexed.Len()
+}
+
+// atBeneathRoot is the list of all indexed items.
+var atBeneathRoot = beneath(nil)
+
+// mayListBeneath reports whether the "beneath" index can have a list for path. Most written paths have none, which the
+// ordered keys in the root's list show without the hash of the path.
+func (l lifetimeIndex) mayListBeneath(path tree.Path) bool {
+	all, _ := l.edit.Get(atBeneathRoot)
+	if all.Len() == 0 {
+		return false
+	}
+	keys, _ := rangeOf(path)
+	return hasHashed(all) || keys.occupied(all)
 }
 
 // beneath returns the location of the index list for the subtree at path.
@@ -184,7 +201,7 @@ func (d *Draft) endRemovedByMerge(path tree.Path, value tree.Value) {
 // endRemovedBeneath ends the lifetime of every indexed item at or below path that no
 // longer exists, as far as the cleanup budget allows.
 func (d *Draft) endRemovedBeneath(path tree.Path) {
-	if indexed, _ := d.lifetimes.edit.Get(atBeneath); indexed.Len() == 0 {
+	if !d.lifetimes.mayListBeneath(path) {
 		return
 	}
 	if d.cost.enforced {
