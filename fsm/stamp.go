@@ -151,10 +151,16 @@ func (d *Draft) removedTemporary() (list temporaryList) {
 	return temporaryList{known, &deferredPaths{sync.OnceValue(complete), most}}
 }
 
+// maxPreallocatedPaths bounds the unused capacity of a list that the history retains.
+const maxPreallocatedPaths = 128
+
 // removedAmong returns the paths of the items that no longer exist.
 func (d *Draft) removedAmong(items []lifetime) (paths []tree.Path) {
-	for _, item := range items {
+	for i, item := range items {
 		if !d.alive(item) {
+			if paths == nil {
+				paths = make([]tree.Path, 0, min(len(items)-i, maxPreallocatedPaths))
+			}
 			paths = append(paths, item.path)
 		}
 	}
