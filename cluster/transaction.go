@@ -103,25 +103,26 @@ func (t Transaction) unprepared() (w prepare.Write, err error) {
 }
 
 // conditions returns all conditions in the order of their evaluation.
-func (t Transaction) conditions() []Condition {
-	var first, rest []Condition
-	add := func(conditions []Condition) {
-		for _, c := range conditions {
-			if c.failure != nil {
-				first = append(first, c)
-			} else {
-				rest = append(rest, c)
+func (t Transaction) conditions() (all []Condition) {
+	t.visitConditions(func(c *Condition) { all = append(all, *c) })
+	return all
+}
+
+// visitConditions visits all conditions in the order of their evaluation.
+func (t Transaction) visitConditions(visit func(*Condition)) {
+	for _, hasFailure := range [...]bool{true, false} {
+		visitSome := func(conditions []Condition) {
+			for i := range conditions {
+				if (conditions[i].failure != nil) == hasFailure {
+					visit(&conditions[i])
+				}
 			}
 		}
+		visitSome(t.If)
+		for i := range t.Then {
+			visitSome(t.Then[i].conditions)
+		}
 	}
-	add(t.If)
-	for _, op := range t.Then {
-		add(op.conditions)
-	}
-	if first == nil {
-		return rest
-	}
-	return append(first, rest...)
 }
 
 // declarations returns the declarations of the operations, in order.
@@ -157,10 +158,13 @@ func (t Transaction) command() (command fsm.Transaction, err error) {
 			problems = append(problems, problem)
 		}
 	}
-	for _, c := range t.conditions() {
+	conditions := 0
+	t.visitConditions(func(*Condition) { conditions++ })
+	command.Conditions, command.Operations = slices.Grow(command.Conditions, conditions), slices.Grow(command.Operations, len(t.Then))
+	t.visitConditions(func(c *Condition) {
 		command.Conditions = append(command.Conditions, c.condition)
 		note(c.err)
-	}
+	})
 	for _, op := range t.Then {
 		command.Operations = append(command.Operations, op.operation)
 		note(op.err)

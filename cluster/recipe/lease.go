@@ -228,7 +228,7 @@ func (l *lease) release(ctx context.Context, kind string, ops ...cluster.Op) err
 	if done, err := l.resolve(ctx, kind); done {
 		return err
 	}
-	return applyRelease(ctx, kind, ops, l)
+	return applyRelease(ctx, kind, append([]cluster.Op{l.removal()}, ops...), l)
 }
 
 // beginRelease ends the leases locally, and returns the context for the write that releases them.
@@ -244,14 +244,13 @@ func beginRelease(ctx context.Context, leases ...*lease) (context.Context, conte
 	return releaseContext(ctx, grace)
 }
 
-// applyRelease atomically deletes the items of leases of one node, and applies ops.
+// removal returns the operation that deletes the item. It comes first in a release, so that the other operations may
+// end with cluster.DeleteWhenEmpty.
+func (l *lease) removal() cluster.Op { return cluster.Remove(l.path).If(l.held()) }
+
+// applyRelease applies ops, which begin with the removals of leases of one node.
 func applyRelease(ctx context.Context, kind string, ops []cluster.Op, leases ...*lease) error {
-	// The removals come first, so that ops may end with cluster.DeleteWhenEmpty.
-	removals := make([]cluster.Op, len(leases), len(leases)+len(ops))
-	for i, l := range leases {
-		removals[i] = cluster.Remove(l.path).If(l.held())
-	}
-	_, err := leases[0].node.Apply(ctx, append(removals, ops...)...)
+	_, err := leases[0].node.Apply(ctx, ops...)
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
 		for _, l := range leases {
 			l.pending.Store(&pendingRelease{unknown.ID, kind})

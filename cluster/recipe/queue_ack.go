@@ -69,9 +69,10 @@ func gather[T any](mu *sync.Mutex, batch *[]T) {
 
 // ackAll acknowledges tasks in one write. It returns errAckAlone if one task, or their number, may have caused a failure.
 func (q *Queue) ackAll(ctx context.Context, tasks []*Task) error {
-	leases, ops := make([]*lease, len(tasks)), make([]cluster.Op, 0, len(tasks)+1)
+	leases, ops := make([]*lease, len(tasks)), make([]cluster.Op, len(tasks), 2*len(tasks)+1)
 	for i, task := range tasks {
-		leases[i], ops = task.lease, append(ops, task.acknowledge()...)
+		leases[i], ops[i] = task.lease, task.lease.removal()
+		ops = append(ops, task.acknowledge()...)
 	}
 	writing, cancel := beginRelease(ctx, leases...)
 	defer cancel()

@@ -209,7 +209,7 @@ type batch struct {
 // and must call send without it.
 func (d *dispatcher) start(offers []offer) (send func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(d.waiting[0].ctx))
-	b, moved := &batch{cancel: cancel, suspect: -1}, 0
+	b, moved := &batch{takers: make([]*taker, 0, len(offers)), cancel: cancel, suspect: -1}, 0
 	for i, o := range offers {
 		if o.bucket != "" {
 			moved += o.item.Bytes()
@@ -217,7 +217,7 @@ func (d *dispatcher) start(offers []offer) (send func()) {
 		if i > 0 && moved > maxBatchBytes || d.claiming[o.key()] {
 			break
 		}
-		b.takers, b.offers = append(b.takers, d.waiting[i]), append(b.offers, o)
+		b.takers, b.offers = append(b.takers, d.waiting[i]), offers[:i+1]
 		d.waiting[i].batch, d.claiming[o.key()] = b, true
 		if d.suspect != "" && o.key() == d.suspect {
 			b.suspect, d.suspect = i, ""
@@ -323,13 +323,14 @@ func (q *Queue) claimOps(offers []offer, tasks []*Task, count bool) []cluster.Op
 		}
 	}
 	claim := queuelayout.Claim{Since: time.Now(), Node: q.host().ID}
+	plainClaim := claim.Value()
 	for i, o := range offers {
 		task, from := tasks[i], q.parentOf(o)
 		if o.sequence != "" {
 			ops = append(ops, q.claimSequence(o, claim)...)
 			mark(q.sequenceTaken)
 		} else {
-			ops = append(ops, cluster.Insert(q.taken.Child(task.key), claim.Value()), cluster.Expire(cluster.Written, q.ttl))
+			ops = append(ops, cluster.Insert(q.taken.Child(task.key), plainClaim), cluster.Expire(cluster.Written, q.ttl))
 			mark(q.taken)
 		}
 		if o.bucket != "" {
@@ -339,15 +340,15 @@ func (q *Queue) claimOps(offers []offer, tasks []*Task, count bool) []cluster.Op
 			ops = append(ops, task.keepUnique(from, moved)...)
 			mark(q.tasks, q.delayed, from[:len(from)-1], from)
 		}
-		path := task.parent().Child(task.key)
-		ops = append(ops, cluster.Set(path.Child(queuelayout.FieldDeliveries), task.deliveries+1).If(o.unchanged(from)))
+		field := func(name string) tree.Path { return task.parent().Child(task.key, name) }
+		ops = append(ops, cluster.Set(field(queuelayout.FieldDeliveries), task.deliveries+1).If(o.unchanged(from)))
 		if count && task.deliveries > 0 {
 			ops = append(ops, task.countUnreported(o))
 		} else if task.counted && o.unreported() == 0 {
 			ops = append(ops, task.resetUnreported()...)
 		}
 		if withField(queuelayout.FieldWhileWaiting)(o.item) {
-			ops = append(append(ops, task.freeUnique()...), cluster.Delete(path.Child(queuelayout.FieldUnique)), cluster.Delete(path.Child(queuelayout.FieldWhileWaiting)))
+			ops = append(append(ops, task.freeUnique()...), cluster.Delete(field(queuelayout.FieldUnique)), cluster.Delete(field(queuelayout.FieldWhileWaiting)))
 		}
 	}
 	return append(append(ops, deleteWhenEmpty(containers...)...), cluster.Consume(q.recipe).If(cluster.Missing(q.paused).FailWith(errOutdated)))

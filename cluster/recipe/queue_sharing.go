@@ -95,9 +95,10 @@ type passedTask struct {
 }
 
 // divide returns up to want tasks that are meant for this node, and the other tasks before the last of them.
-func (r *roster) divide(offers []offer, want int) (own []offer, others []passedTask) {
+func (r *roster) divide(offers []offer, want int) (own []*offer, others []passedTask) {
 	const slack = 4 // the nodes' trees differ by the claims in flight
 	assigned := make([]int, len(r.nodes))
+	own, others = make([]*offer, 0, min(want, len(offers))), make([]passedTask, 0, len(offers))
 	for k := 0; k < len(offers) && len(own) < want; k++ {
 		hash := hashText(offers[k].key(), offers[k].item.Newest()) // a retry may go to another node
 		best, least := r.self, r.nodes[r.self].distance(hash)
@@ -107,7 +108,7 @@ func (r *roster) divide(offers []offer, want int) (own []offer, others []passedT
 			}
 		}
 		if assigned[best]++; best == r.self {
-			own = append(own, offers[k])
+			own = append(own, &offers[k])
 		} else {
 			others = append(others, passedTask{offer: &offers[k], hash: hash})
 		}
@@ -119,7 +120,7 @@ func (r *roster) divide(offers []offer, want int) (own []offer, others []passedT
 func (r *roster) choose(q *Queue, t *tree.Tree, limit int, accept func(offer) bool) (offers []offer, next time.Time) {
 	// Callers of Take compete for the first tasks, so a node that keeps losing moves further back.
 	want := limit * min(max(r.lost, 1), spread)
-	var own []offer
+	var own []*offer
 	var others []passedTask
 	for n := max((want+1)*len(r.nodes), len(r.passed)+2*want); ; n *= 2 {
 		offers, next = q.available(t, 0, n, accept)
@@ -127,7 +128,7 @@ func (r *roster) choose(q *Queue, t *tree.Tree, limit int, accept func(offer) bo
 			break
 		}
 	}
-	own, offers = own[max(len(own)-limit, 0):], nil
+	own, offers = own[max(len(own)-limit, 0):], make([]offer, 0, min(limit, len(offers)))
 	now, passed := time.Now(), make(map[uint64]time.Time, len(others))
 	turn, busy := maxPassTime, []bool(nil)
 	if len(own) == 0 && len(others) > 0 {
@@ -143,7 +144,10 @@ func (r *roster) choose(q *Queue, t *tree.Tree, limit int, accept func(offer) bo
 			offers = append(offers, *task.offer)
 		}
 	}
-	r.passed, offers = passed, append(offers, own...)
+	for _, task := range own {
+		offers = append(offers, *task)
+	}
+	r.passed = passed
 	return offers[:min(limit, len(offers))], next
 }
 
