@@ -5,6 +5,7 @@ import "slices"
 // batchBuffers has the empty lists that one batch of a [Machine] leaves to the next. Commands that claim or
 // acknowledge many tasks would otherwise allocate them again in each batch.
 type batchBuffers struct {
+	conditions            []Condition
 	operations            []Operation
 	newRecords, temporary []lifetime
 	keys                  []string
@@ -12,7 +13,7 @@ type batchBuffers struct {
 
 // useBuffers gives the lists to a new batch.
 func (b *batch) useBuffers(from batchBuffers) {
-	b.decoder.operations, b.draft.newRecords = from.operations, from.newRecords
+	b.decoder.conditions, b.decoder.operations, b.draft.newRecords = from.conditions, from.operations, from.newRecords
 	b.draft.removed.temporary, b.draft.removed.keys = from.temporary, from.keys
 }
 
@@ -20,6 +21,7 @@ func (b *batch) useBuffers(from batchBuffers) {
 func (b *batch) releaseBuffers() batchBuffers {
 	noRecord := func(l lifetime) bool { return l.created == 0 }
 	return batchBuffers{
+		conditions: recycled(b.decoder.conditions, func(c Condition) bool { return c.Kind == 0 && c.Path == nil }),
 		operations: recycled(b.decoder.operations, func(o Operation) bool { return o.Kind == 0 && o.Path == nil }),
 		newRecords: recycled(b.draft.newRecords, noRecord),
 		temporary:  recycled(b.draft.removed.temporary, noRecord),

@@ -33,5 +33,8 @@ func TestBuffersOfABatchRetainNothing(t *testing.T) {
 		d.must(slices.Concat(series(items, func(i int) []Operation { return []Operation{deletion("taken", scatteredKey(i))} })...)...)
 		check("temporary", keptBuffer(t, d.buffers.temporary))
 		check("keys", keptBuffer(t, d.buffers.keys))
+		missing := series(items, func(i int) Condition { return Condition{Kind: CondMissing, Path: tree.Path{scatteredKey(i)}} })
+		d.send(d.encode(Transaction{Conditions: missing, Operations: []Operation{deletion("taken")}}))
+		check("conditions", keptBuffer(t, d.buffers.conditions))
 	}
 }

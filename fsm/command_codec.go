@@ -191,11 +191,12 @@ func DecodeCommand(data []byte) (command Command, err error) {
 // commandDecoder decodes successive commands and reuses its buffers.
 type commandDecoder struct {
 	decoder
+	conditions []Condition
 	operations []Operation
 }
 
-// read decodes data into the zero command, which it does not validate. The Operations slice is valid only
-// until the next call.
+// read decodes data into the zero command, which it does not validate. Its Conditions and Operations are valid
+// only until the next call.
 func (c *commandDecoder) read(data []byte, command *Command) error {
 	if err := CheckKind(data, KnownLevel); err != nil {
 		return err
@@ -240,7 +241,10 @@ func (c *commandDecoder) read(data []byte, command *Command) error {
 // transaction reads the transaction of a command, and the key that may follow it.
 func (c *commandDecoder) transaction(command *Command) {
 	d := &c.decoder
-	command.Conditions = decodeList(d, MaxOperations, decodeCondition)
+	command.Conditions = decodeListInto(c.conditions, d, MaxOperations, decodeCondition)
+	if command.Conditions != nil { // most commands have none
+		c.conditions = command.Conditions
+	}
 	c.operations = decodeListInto(c.operations, d, MaxOperations, decodeOperation)
 	command.Operations, command.HasElse = c.operations, d.flag()
 	if command.HasElse {
