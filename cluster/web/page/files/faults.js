@@ -1,5 +1,6 @@
 // Buttons that do to a member what a data centre does to it one day. Only the demo has them.
 import { h, set, write } from './dom.js';
+import { listMembers } from './members.js';
 
 const faults = {
   kill: { does: 'Kill', undoes: 'Start' },
@@ -23,6 +24,7 @@ async function order(member, fault, on) {
 }
 
 function show() {
+  listMembers(Object.keys(present.members)); // no node lists them while all are down
   if (!table.querySelector('.faults')) {
     table.tHead.rows[0].append(h('th', { class: 'faults' }, 'Faults'));
     document.querySelector('#cluster .bar').append(traffic);

@@ -162,6 +162,11 @@ onSignOut(() => {
   show(item.path);
 });
 
+function refreshFaults() {
+  if (config.faults) showFaults().catch(() => {}); // the banner reports a demo that has exited
+}
+
+refreshFaults(); // the first poll of a paused node takes long
 showURL();
 follow(streamChanged);
 followHealth(({ findings, status, members, mirrors, down }) => {
@@ -169,7 +174,7 @@ followHealth(({ findings, status, members, mirrors, down }) => {
   if (down) nextNode();
   else if (!inRecipes()) for (const view of [tree, item]) if (hasTTL(view.element)) view.refresh();
   pollWatched(rootReadable ? root : undefined);
-  if (config.faults) showFaults().catch(() => {}); // the banner reports a demo that has exited
+  refreshFaults();
   if (!status) return;
   showMembers(members);
   showMirrors(mirrors);

@@ -38,6 +38,15 @@ export function showMembers(members) {
   plot(members, newest);
 }
 
+/** listMembers fills an empty table with members of which only the IDs are known. */
+export function listMembers(ids) {
+  if (rows.size) return;
+  ids.forEach((id, i) => {
+    rows.set(id, rowOf({ id }, i));
+    for (const cell of rows.get(id).querySelectorAll('td')) write(cell, cell.dataset.name === 'Health' ? 'unknown' : '–');
+  });
+}
+
 function rowOf(member, place) {
   const cell = (name) => h('td', { 'data-name': name });
   const row = h('tr', { 'data-member': member.id },
