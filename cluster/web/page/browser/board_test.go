@@ -45,8 +45,9 @@ type boardInstance struct {
 // buildBoard returns a function that starts instance 0, 1 or 2 of one cluster, and waits until it listens.
 func buildBoard(t *testing.T) func(int) boardInstance {
 	dir := t.TempDir()
-	program := filepath.Join(dir, "board")
-	if output, err := exec.Command("go", "-C", "../../../..", "build", "-o", program, "./cmd/node/examples/board").CombinedOutput(); err != nil {
+	program := filepath.Join(binaries, "board") // go build leaves an earlier test's program alone
+	output, err := exec.Command("go", "-C", "../../../..", "build", "-o", program, "./cmd/node/examples/board").CombinedOutput()
+	if err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
 	offset := freeOffset(t)
@@ -82,9 +83,15 @@ func (v boardView) shows(selector, text string) {
 	v.await(fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.textContent).join('|').startsWith(%q)`, selector, text))
 }
 
-func (v boardView) add(column int, text string) {
+// submit enters a new card, and does not wait for the result.
+func (v boardView) submit(column int, text string) {
 	v.Helper()
 	v.run(fmt.Sprintf(`{ const form = document.querySelector('section:nth-child(%d) form'); form.text.value = %q; form.requestSubmit() }`, column, text))
+}
+
+func (v boardView) add(column int, text string) {
+	v.Helper()
+	v.submit(column, text)
 	v.shows(fmt.Sprintf("section:nth-child(%d) article:last-child p", column), text)
 }
 
@@ -141,7 +148,8 @@ func TestBoardExampleStaysLiveThroughAKill(t *testing.T) {
 		}
 	}
 	cleo.drag(cardAt(1, 1), 2)
-	cleo.shows("#notice", "Not saved: that column is full")
+	cleo.see("#notices", "Not saved: that column is full")
+	cleo.push("#notices", "Dismiss")
 	cleo.drag(cardAt(1, 1), 4)
 	allShow("section:nth-child(4) article p", "Escape <b> in comments|Deploy to three zones|Schedule nightly backups")
 	if *screenshots != "" {
@@ -194,17 +202,13 @@ func TestBoardExampleStaysLiveThroughAKill(t *testing.T) {
 }
 
 func TestBoardExampleIsNotLiveWithoutAQuorum(t *testing.T) {
-	findBrowser(t)
-	start := buildBoard(t)
-	a, b, c := start(0), start(1), start(2)
-	v := boardView{openWindow(t, openBrowser(t), a.url)}
-	v.shows("output", "1 / 20")
+	v, start, others := openBoard(t)
 	v.run(`{ const real = fetch; window.statuses = []; window.fetch = async (...request) => {
 		const response = await real(...request);
 		if (response.url.includes('/live?')) statuses.push(response.status);
 		return response;
 	} }`)
-	for _, instance := range []boardInstance{b, c} {
+	for _, instance := range others {
 		_ = instance.Kill()
 		_ = instance.wait()
 	}
@@ -218,11 +222,7 @@ func TestBoardExampleIsNotLiveWithoutAQuorum(t *testing.T) {
 }
 
 func TestDelayedSaveLeavesAnotherEditorAlone(t *testing.T) {
-	findBrowser(t)
-	start := buildBoard(t)
-	a, _, _ := start(0), start(1), start(2)
-	v := boardView{openWindow(t, openBrowser(t), a.url)}
-	v.shows("output", "1 / 20")
+	v, _, _ := openBoard(t)
 	v.add(2, "Other")
 	v.run(`{ const real = fetch; window.fetch = async (...request) => {
 		if (request[1].method !== 'PUT') return real(...request);
@@ -240,12 +240,13 @@ func TestDelayedSaveLeavesAnotherEditorAlone(t *testing.T) {
 		v.click(cardAt(2, 1))
 		v.do(chromedp.SetValue(chromedp.CSS("#editor input"), "Draft"))
 		v.run(fmt.Sprintf(`release(%q)`, test.refusal))
-		v.await(fmt.Sprintf(`document.querySelector('#notice').textContent === %q`, test.notice))
+		v.await(fmt.Sprintf(`(document.querySelector('#notices p')?.textContent ?? '') === %q`, test.notice))
 		got := v.text(`((form) => [form.parentElement.open, form.text.disabled, form.text.value, form.querySelector('p').textContent].join())(document.querySelector('#editor'))`)
 		if got != "true,false,Draft," {
 			t.Fatalf("after the save of %q, the other editor's open, disabled, text and notice are %s", test.text, got)
 		}
 		v.click("[value=cancel]")
+		v.run(`document.querySelector('[value=dismiss]')?.click()`)
 	}
 	v.shows("article p", "Delayed|Other")
 	v.said.check(t, "Failed to load resource")
