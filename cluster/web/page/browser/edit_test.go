@@ -138,20 +138,22 @@ func TestSaveAsksBeforeItRemovesChildren(t *testing.T) {
 }
 
 func TestReloadAfterASaveHasTheSavedValue(t *testing.T) {
-	node := embedWith(t, map[string]any{"n": 1})
-	v := openWindow(t, openBrowser(t), serveWritable(t, node)+"#path=n")
-	v.expand("edit")
-	v.countRequests()
-	v.run(`void (held = new Promise(() => {}))`) // the panel does not learn of the save
-	v.enter("edit", "9007199254740993")
-	v.push(".edit", "Save")
-	v.see(".edit .outcome", "Saved")
-	v.push(".edit", "Reload")
-	v.await(`document.querySelector('.edit .outcome').textContent === ''`)
-	if got := v.text(`document.querySelector('.edit textarea').value`); got != "9007199254740993" {
-		t.Errorf("the form has %s after a reload", got)
-	}
-	v.said.check(t)
+	inBothBrowsers(t, func(t *testing.T, open opener) {
+		node := embedWith(t, map[string]any{"n": 1})
+		v := open(serveWritable(t, node) + "#path=n")
+		v.expand("edit")
+		v.countRequests()
+		v.run(`void (held = new Promise(() => {}))`) // the panel does not learn of the save
+		v.enter("edit", "9007199254740993")
+		v.push(".edit", "Save")
+		v.see(".edit .outcome", "Saved")
+		v.push(".edit", "Reload")
+		v.await(`document.querySelector('.edit .outcome').textContent === ''`)
+		if got := v.text(`document.querySelector('.edit textarea').value`); got != "9007199254740993" {
+			t.Errorf("the form has %s after a reload", got)
+		}
+		v.said.check(t)
+	})
 }
 
 func TestLargeItemIsEditedOnlyAfterItIsShown(t *testing.T) {

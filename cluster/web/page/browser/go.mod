@@ -6,6 +6,7 @@ require (
 	example.com/gstate v0.0.0
 	github.com/chromedp/cdproto v0.162.8
 	github.com/chromedp/chromedp v0.25.0
+	github.com/coder/websocket v1.8.17
 )
 
 require (

@@ -14,8 +14,9 @@ import (
 // view is a browser tab that shows the UI of one member.
 type view struct {
 	*testing.T
-	tab  context.Context
-	said complaints
+	window window
+	tab    context.Context // nil in Firefox
+	said   complaints
 }
 
 // open opens the page of a healthy cluster in a window of its own.
@@ -30,7 +31,7 @@ func openWindow(t *testing.T, browser context.Context, url string) *view {
 	t.Helper()
 	tab, cancel := chromedp.NewContext(browser, chromedp.WithNewWindow(true))
 	t.Cleanup(cancel)
-	v := &view{T: t, tab: tab}
+	v := &view{T: t, window: chromiumWindow{tab}, tab: tab}
 	v.said.listen(tab)
 	v.do(chromedp.EmulateViewport(1440, 1000), chromedp.Navigate(url))
 	return v
@@ -43,35 +44,39 @@ func (v *view) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
+// require ends the test if a step has failed.
+func (v *view) require(step string, err error) {
+	v.Helper()
+	if err != nil {
+		v.Fatalf("%s: %v", step, err)
+	}
+}
+
 // await waits until an expression is true, and returns how long that took.
 func (v *view) await(expression string) time.Duration {
 	v.Helper()
 	began := time.Now()
-	if _, err := chromedp.Run(v.tab, chromedp.Poll[bool](expression)); err != nil {
-		v.Fatalf("%s: %v", expression, err)
-	}
+	v.require(expression, v.window.await(expression))
 	return time.Since(began)
 }
 
 // text evaluates an expression to a string.
 func (v *view) text(expression string) string {
 	v.Helper()
-	text, err := chromedp.Run(v.tab, chromedp.Evaluate[string](expression))
-	if err != nil {
-		v.Fatalf("%s: %v", expression, err)
-	}
+	text, err := v.window.text(expression)
+	v.require(expression, err)
 	return text
 }
 
 // run evaluates a script for its effect.
-func (v *view) run(script string) { v.Helper(); v.do(chromedp.Evaluate[chromedp.Void](script)) }
+func (v *view) run(script string) { v.Helper(); v.require(script, v.window.run(script)) }
 
 // click clicks on the element that selector matches.
-func (v *view) click(selector string) { v.Helper(); v.do(chromedp.Click(chromedp.CSS(selector))) }
+func (v *view) click(selector string) { v.Helper(); v.require(selector, v.window.click(selector)) }
 
 func (v *view) fill(selector, text string) {
 	v.Helper()
-	v.do(chromedp.SetValue(chromedp.CSS(selector), ""), chromedp.SendKeys(chromedp.CSS(selector), text))
+	v.require(selector, v.window.fill(selector, text))
 }
 
 // leader is an expression for the leader that the page shows.

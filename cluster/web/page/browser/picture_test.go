@@ -20,10 +20,10 @@ var sizes = []struct {
 	mobile        bool
 }{{"phone", 390, 844, true}, {"tablet", 820, 1180, true}, {"desktop", 1440, 1000, false}}
 
-// picture saves screenshots of the page in all sizes, light and dark.
+// picture saves screenshots of the page in all sizes, light and dark. It does nothing in Firefox.
 func picture(t *testing.T, v *view, name string) {
 	t.Helper()
-	if *screenshots == "" {
+	if *screenshots == "" || v.tab == nil {
 		return
 	}
 	if err := os.MkdirAll(*screenshots, 0o755); err != nil {

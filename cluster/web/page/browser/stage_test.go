@@ -23,28 +23,34 @@ import (
 )
 
 var (
-	chromium    = flag.String("chromium", "", "the browser's `file` (default: the one in PATH)")
+	chromium    = flag.String("chromium", "", "Chromium's `file` (default: the one in PATH)")
+	firefoxFile = flag.String("firefox", "", "Firefox's `file` (default: the one in PATH)")
 	screenshots = flag.String("screenshots", "", "`directory` for screenshots of the page")
 )
 
 // testTimeout is the timeout of a whole test. It allows for a busy machine.
 const testTimeout = 3 * time.Minute
 
-// findBrowser returns the path of the browser, or skips the test. A missing browser that -chromium names is a failure.
+// findBrowser returns the path of Chromium, or skips the test.
 func findBrowser(t *testing.T) string {
-	names := []string{"chromium", "chromium-browser", "google-chrome", "google-chrome-stable", "chrome"}
-	if *chromium != "" {
-		names = []string{*chromium}
+	return findProgram(t, "chromium", *chromium, "chromium", "chromium-browser", "google-chrome", "google-chrome-stable", "chrome")
+}
+
+// findProgram returns the path of the first of names in PATH, or skips the test. If the flag has chosen a file, that must exist.
+func findProgram(t *testing.T, flagName, chosen string, names ...string) string {
+	if chosen != "" {
+		names = []string{chosen}
 	}
 	for _, name := range names {
-		if file, err := exec.LookPath(name); err == nil {
+		file, err := exec.LookPath(name)
+		if err == nil {
 			return file
 		}
 	}
-	if *chromium != "" {
-		t.Fatalf("-chromium: %q is not an executable file", *chromium)
+	if chosen != "" {
+		t.Fatalf("-%s: %q is not an executable file", flagName, chosen)
 	}
-	t.Skipf("NOT RUN: there is no Chromium in PATH (looked for %q); install one, or name it with -chromium", names)
+	t.Skipf("NOT RUN: PATH has none of %q; install one, or name it with -%s", names, flagName)
 	return ""
 }
 
@@ -203,12 +209,16 @@ func (c *complaints) listen(tab context.Context) {
 				return
 			}
 			if message.Type == "error" || message.Type == "warning" || message.Type == chromedp.ConsoleException {
-				c.mu.Lock()
-				c.messages = append(c.messages, message.Text)
-				c.mu.Unlock()
+				c.add(message.Text)
 			}
 		}
 	}()
+}
+
+func (c *complaints) add(message string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.messages = append(c.messages, message)
 }
 
 // check reports each collected message as a test failure, unless it contains an expected text.
