@@ -13,8 +13,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/chromedp/chromedp"
-
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cmd/node/examples/liveapp/rooms"
@@ -24,6 +22,9 @@ import (
 // roomsView is a window with the page of docs/live-applications.md.
 type roomsView struct{ *view }
 
+// refused is true while the feed refuses the page.
+const refused = `document.querySelector('#state').textContent === 'refused'`
+
 func (v roomsView) signIn(user string) {
 	v.Helper()
 	v.run(fmt.Sprintf(`{ const form = document.querySelector('#sign-in'); form.user.value = %q; form.requestSubmit() }`, user))
@@ -32,22 +33,22 @@ func (v roomsView) signIn(user string) {
 // lists waits until the page has exactly these topics, sorted and joined by "|".
 func (v roomsView) lists(topics string) {
 	v.Helper()
-	v.await(fmt.Sprintf(`[...document.querySelectorAll('#rooms li')].map((e) => e.textContent).sort().join('|') === %q`, topics))
+	v.await(fmt.Sprintf(`[...document.querySelectorAll('#rooms h2')].map((e) => e.textContent).sort().join('|') === %q`, topics))
 }
 
 // create submits a room, and waits until the page reports that it is done. By then, the room must be listed.
 func (v roomsView) create(topic string) {
 	v.Helper()
 	v.run(fmt.Sprintf(`{
-		const form = document.querySelector('#create'), notice = document.querySelector('#notice');
+		const form = document.querySelector('#create'), notice = form.querySelector('output');
 		form.topic.value = %q;
 		form.requestSubmit();
 		window.outcome = '';
-		new MutationObserver((_, observer) => { observer.disconnect(); outcome = notice.textContent + ' ' + document.querySelector('#rooms li')?.textContent }).observe(notice, { childList: true });
+		new MutationObserver((_, observer) => { observer.disconnect(); outcome = notice.textContent + ' ' + document.querySelector('#rooms h2')?.textContent }).observe(notice, { childList: true });
 	}`, topic))
 	v.await(`outcome !== ''`)
 	got := v.text(`outcome`)
-	if got != "Done "+topic {
+	if got != "Saved. "+topic {
 		v.Fatalf("after creating %q, the notice and the first room are %q", topic, got)
 	}
 }
@@ -121,197 +122,198 @@ func (w *balancedResponse) Flush() {
 }
 
 func TestLiveApplicationPassesThroughAProxyASilenceAndAKill(t *testing.T) {
-	browser := openBrowser(t)
-	member, mirror := embedMirrored(t)
-	first, second := serveUntilEnd(t, roomsApp(mirror)), serveUntilEnd(t, roomsApp(member))
-	var proxy balancer
-	proxy.reader.Store(first)
-	proxy.writer.Store(second)
-	v := roomsView{openWindow(t, browser, serveUntilEnd(t, &proxy).URL)}
-	v.see("#state", "refused")
-	v.signIn("anna")
-	v.see("#notice", "Done")
-	v.create("one")
+	inBothBrowsers(t, func(t *testing.T, open opener) {
+		member, mirror := embedMirrored(t)
+		first, second := serveUntilEnd(t, roomsApp(mirror)), serveUntilEnd(t, roomsApp(member))
+		var proxy balancer
+		proxy.reader.Store(first)
+		proxy.writer.Store(second)
+		v := roomsView{open(serveUntilEnd(t, &proxy).URL)}
+		v.await(refused)
+		v.signIn("anna")
+		v.see("#user", "anna")
+		v.create("one")
 
-	proxy.epoch.Add(1)
-	proxy.transforms.Store(true)
-	must(member.Put(t.Context(), tree.Path{"rooms", "two"}, map[string]any{"topic": "two", "members": map[string]bool{"anna": true}}))
-	v.lists("one|two")
+		proxy.epoch.Add(1)
+		proxy.transforms.Store(true)
+		must(member.Put(t.Context(), tree.Path{"rooms", "two"}, map[string]any{"topic": "two", "members": map[string]bool{"anna": true}}))
+		v.lists("one|two")
 
-	kill(first)
-	v.see("#state", "reconnecting")
-	v.lists("one|two")
-	proxy.reader.Store(second)
-	for i := range 20 {
-		v.create(fmt.Sprint("room ", i))
-	}
-	v.see("#count", "22")
-	v.awaitCount("#rooms li", 20)
-	v.click("#next")
-	v.lists("one|two")
+		kill(first)
+		v.see("#state", "reconnecting")
+		v.lists("one|two")
+		proxy.reader.Store(second)
+		for i := range 20 {
+			v.create(fmt.Sprint("room ", i))
+		}
+		v.see("#count", "22")
+		v.awaitCount("#rooms h2", 20)
+		v.click("#next")
+		v.lists("one|two")
 
-	// This write changes no view, so only the request for its revision can end the wait.
-	v.run(`import('/live.js').then(({ live }) => { window.other = live('/live') })`)
-	v.await(`window.other?.status.state === 'live'`)
-	written := must(member.Put(t.Context(), tree.Path{"elsewhere"}, 1))
-	v.run(fmt.Sprintf(`window.before = other.views; other.reached(%d).then(() => { window.same = other.views === before })`, written))
-	v.await(`window.same === true`)
-	v.said.check(t, "Failed to load resource")
+		// This write changes no view, so only the request for its revision can end the wait.
+		v.run(`import('/live.js').then(({ live }) => { window.other = live('/live') })`)
+		v.await(`window.other?.status.state === 'live'`)
+		written := must(member.Put(t.Context(), tree.Path{"elsewhere"}, 1))
+		v.run(fmt.Sprintf(`window.before = other.views; other.reached(%d).then(() => { window.same = other.views === before })`, written))
+		v.await(`window.same === true`)
+		v.said.check(t, "Failed to load resource")
+	})
 }
 
 func TestLiveApplicationWritesWithMoreWindowsThanConnections(t *testing.T) {
-	browser := openBrowser(t)
-	server := serveUntilEnd(t, roomsApp(embed(t, cluster.Config{Dev: true})))
-	check(chromedp.Do(browser)) // the windows share one browser, and so its connections
-	windows := []roomsView{{openWindow(t, browser, server.URL)}}
-	windows[0].signIn("anna")
-	windows[0].see("#notice", "Done")
-	for range 6 {
-		v := roomsView{openWindow(t, browser, server.URL)}
-		v.await(`/live|polling/.test(document.querySelector('#state').textContent)`)
-		windows = append(windows, v)
-	}
-	windows[6].see("#state", "polling")
-	windows[0].create("one")
-	windows[6].create("two")
-	for _, v := range windows {
-		v.lists("one|two")
-	}
+	inBothBrowsers(t, func(t *testing.T, open opener) {
+		server := serveUntilEnd(t, roomsApp(embed(t, cluster.Config{Dev: true})))
+		windows := []roomsView{{open(server.URL)}}
+		windows[0].signIn("anna")
+		windows[0].see("#user", "anna")
+		for range 6 {
+			v := roomsView{open(server.URL)}
+			v.await(`/live|polling/.test(document.querySelector('#state').textContent)`)
+			windows = append(windows, v)
+		}
+		windows[6].see("#state", "polling")
+		windows[0].create("one")
+		windows[6].create("two")
+		for _, v := range windows {
+			v.lists("one|two")
+		}
 
-	// The first window has a connection that only a visible one may keep.
-	windows[0].run(`Object.defineProperty(document, 'hidden', { value: true }); document.dispatchEvent(new Event('visibilitychange'))`)
-	windows[0].see("#state", "polling")
-	windows[0].create("three")
+		// The first window has a connection that only a visible one may keep.
+		windows[0].run(`Object.defineProperty(document, 'hidden', { value: true }); document.dispatchEvent(new Event('visibilitychange'))`)
+		windows[0].see("#state", "polling")
+		windows[0].create("three")
+	})
 }
 
 func TestLiveApplicationShowsOnlyTheNewUsersRooms(t *testing.T) {
-	browser := openBrowser(t)
-	node, err := cluster.Open(t.Context(), cluster.Config{Dev: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { node.Close() })
-	putRoom := func(topic string, users ...string) {
-		members := map[string]bool{}
-		for _, user := range users {
-			members[user] = true
-		}
-		if _, err := node.Put(t.Context(), tree.Path{"rooms", topic}, map[string]any{"topic": topic, "members": members}); err != nil {
+	inBothBrowsers(t, func(t *testing.T, open opener) {
+		node, err := cluster.Open(t.Context(), cluster.Config{Dev: true})
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	for _, user := range []string{"anna", "bert", "cleo"} {
-		putRoom(user, user)
-	}
-	putRoom("shared", "anna", "bert")
-
-	app := roomsApp(node)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Has("keep-session") {
-			r.Header.Del("Cookie")
+		t.Cleanup(func() { node.Close() })
+		putRoom := func(topic string, users ...string) {
+			members := map[string]bool{}
+			for _, user := range users {
+				members[user] = true
+			}
+			if _, err := node.Put(t.Context(), tree.Path{"rooms", topic}, map[string]any{"topic": topic, "members": members}); err != nil {
+				t.Fatal(err)
+			}
 		}
-		app.ServeHTTP(w, r)
-	}))
-	t.Cleanup(func() { node.Close(); server.Close() }) // the node ends the streams, for which the server waits
+		for _, user := range []string{"anna", "bert", "cleo"} {
+			putRoom(user, user)
+		}
+		putRoom("shared", "anna", "bert")
 
-	if err := chromedp.Do(browser); err != nil { // the windows share one browser, and so its cookies
-		t.Fatal(err)
-	}
-	first := roomsView{openWindow(t, browser, server.URL)}
-	first.signIn("anna")
-	first.lists("anna|shared")
-	second := roomsView{openWindow(t, browser, server.URL)}
-	second.lists("anna|shared")
+		app := roomsApp(node)
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Has("keep-session") {
+				r.Header.Del("Cookie")
+			}
+			app.ServeHTTP(w, r)
+		}))
+		t.Cleanup(func() { node.Close(); server.Close() }) // the node ends the streams, for which the server waits
 
-	// The first window opens a new stream. The feed ends that of the second, which reconnects with the new cookie.
-	first.signIn("bert")
-	first.lists("bert|shared")
-	putRoom("later", "anna")
-	second.lists("bert|shared")
+		first := roomsView{open(server.URL)}
+		first.signIn("anna")
+		first.lists("anna|shared")
+		second := roomsView{open(server.URL)}
+		second.lists("anna|shared")
 
-	// Only the cookie changes, so the pages get no error event, and nothing but the reset removes the old rooms.
-	// The last user has no rooms, and gets empty views.
-	for _, next := range []struct{ user, topics string }{{"cleo", "cleo"}, {"dora", ""}} {
-		first.run(fmt.Sprintf(`window.switched = false;
-			fetch('/session?keep-session&user=%s', { method: 'POST' }).then((response) => { switched = response.ok })`, url.QueryEscape(next.user)))
-		first.await(`switched`)
-		server.CloseClientConnections()
-		first.lists(next.topics)
-		second.lists(next.topics)
-	}
+		// The first window opens a new stream. The feed ends that of the second, which reconnects with the new cookie.
+		first.signIn("bert")
+		first.lists("bert|shared")
+		putRoom("later", "anna")
+		second.lists("bert|shared")
 
-	first.run(`{ const form = document.querySelector('#create'); form.topic.value = '<b>new'; form.requestSubmit() }`)
-	second.lists("<b>new")
-	first.click("#sign-out")
-	first.lists("")
-	second.lists("")
-	second.see("#state", "refused")
+		// Only the cookie changes, so the pages get no error event, and nothing but the reset removes the old rooms.
+		// The last user has no rooms, and gets empty views.
+		for _, next := range []struct{ user, topics string }{{"cleo", "cleo"}, {"dora", ""}} {
+			first.run(fmt.Sprintf(`window.switched = false;
+				fetch('/session?keep-session&user=%s', { method: 'POST' }).then((response) => { switched = response.ok })`, url.QueryEscape(next.user)))
+			first.await(`switched`)
+			server.CloseClientConnections()
+			first.lists(next.topics)
+			second.lists(next.topics)
+		}
 
-	// The first window was refused, and finds the new session by itself.
-	second.signIn("anna")
-	for _, v := range []roomsView{first, second} {
-		v.lists("anna|later|shared")
-		v.said.check(t, "Failed to load resource")
-	}
+		first.run(`{ const form = document.querySelector('#create'); form.topic.value = '<b>new'; form.requestSubmit() }`)
+		second.lists("<b>new")
+		first.click("#sign-out button")
+		first.lists("")
+		second.lists("")
+		second.await(refused)
+
+		// The first window was refused, and finds the new session by itself.
+		second.signIn("anna")
+		for _, v := range []roomsView{first, second} {
+			v.lists("anna|later|shared")
+			v.said.check(t, "Failed to load resource")
+		}
+	})
 }
 
 func TestLiveScriptFollowsSelectFromAnotherOrigin(t *testing.T) {
-	browser, node := openBrowser(t), embed(t, cluster.Config{Dev: true})
-	page := serveUntilEnd(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<!doctype html>") }))
-	mux := http.NewServeMux()
-	mux.Handle("GET /live.js", web.FeedScript())
-	mux.Handle("/live", web.Feed(node, web.FeedConfig{
-		CORSOrigins: []string{page.URL},
-		Select: func(r *http.Request, _ tree.Path) (string, tree.Query, error) {
-			_, banned := node.Tree().Get(tree.Path{"banned"})
-			if banned {
-				return "", tree.Query{}, web.ErrForbidden
-			}
-			return r.Header.Get("Authorization"), tree.Subtree(tree.Path{"items"}), nil
-		},
-	}))
-	service := serveUntilEnd(t, mux)
-	must(node.Put(t.Context(), tree.Path{"items"}, map[string]any{"big": int64(1<<53 + 1), "float": 1e20, "kept": []int{1}}))
-	v := openWindow(t, browser, page.URL)
-	v.run(fmt.Sprintf(`import('%s/live.js').then(({ live }) => { window.feed = live('%[1]s/live', { headers: { Authorization: 'anna' } }) })`, service.URL))
-	v.await(`window.feed?.views.big === 9007199254740993n && feed.views.float === 1e20 && !!(window.kept = feed.views.kept)`)
-	must(node.Put(t.Context(), tree.Path{"items", "__proto__"}, map[string]bool{"admin": true}))
-	v.await(`Object.keys(feed.views).join() === '__proto__,big,float,kept' && !feed.views.admin && feed.views.kept === kept`)
-	must(node.Put(t.Context(), tree.Path{"banned"}, true))
-	v.await(`feed.status.error?.status === 403 && Object.keys(feed.views).length === 0`)
-	v.said.check(t, "Failed to load resource")
+	inBothBrowsers(t, func(t *testing.T, open opener) {
+		node := embed(t, cluster.Config{Dev: true})
+		page := serveUntilEnd(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<!doctype html>") }))
+		mux := http.NewServeMux()
+		mux.Handle("GET /live.js", web.FeedScript())
+		mux.Handle("/live", web.Feed(node, web.FeedConfig{
+			CORSOrigins: []string{page.URL},
+			Select: func(r *http.Request, _ tree.Path) (string, tree.Query, error) {
+				_, banned := node.Tree().Get(tree.Path{"banned"})
+				if banned {
+					return "", tree.Query{}, web.ErrForbidden
+				}
+				return r.Header.Get("Authorization"), tree.Subtree(tree.Path{"items"}), nil
+			},
+		}))
+		service := serveUntilEnd(t, mux)
+		must(node.Put(t.Context(), tree.Path{"items"}, map[string]any{"big": int64(1<<53 + 1), "float": 1e20, "kept": []int{1}}))
+		v := open(page.URL)
+		v.run(fmt.Sprintf(`import('%s/live.js').then(({ live }) => { window.feed = live('%[1]s/live', { headers: { Authorization: 'anna' } }) })`, service.URL))
+		v.await(`window.feed?.views.big === 9007199254740993n && feed.views.float === 1e20 && !!(window.kept = feed.views.kept)`)
+		must(node.Put(t.Context(), tree.Path{"items", "__proto__"}, map[string]bool{"admin": true}))
+		v.await(`Object.keys(feed.views).join() === '__proto__,big,float,kept' && !feed.views.admin && feed.views.kept === kept`)
+		must(node.Put(t.Context(), tree.Path{"banned"}, true))
+		v.await(`feed.status.error?.status === 403 && Object.keys(feed.views).length === 0`)
+		v.said.check(t, "Failed to load resource")
+	})
 }
 
 func TestLiveScriptStreamsOverHTTP2AndWithoutLocks(t *testing.T) {
-	browser := openBrowser(t, chromedp.IgnoreCertErrors, chromedp.Flag("no-proxy-server", true), chromedp.Flag("host-resolver-rules", "MAP app.test 127.0.0.1"))
-	check(chromedp.Do(browser))
-	node := embed(t, cluster.Config{Dev: true})
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<!doctype html>") })
-	mux.Handle("GET /live.js", web.FeedScript())
-	mux.Handle("GET /live", web.Feed(node, web.FeedConfig{Views: func(*http.Request) (string, map[string]tree.Query, error) {
-		return "anna", map[string]tree.Query{"item": tree.Subtree(tree.Path{"item"})}, nil
-	}}))
-	secure := httptest.NewUnstartedServer(mux)
-	secure.EnableHTTP2 = true
-	secure.StartTLS()
-	t.Cleanup(func() { kill(secure) })
-	plain := strings.Replace(serveUntilEnd(t, mux).URL, "127.0.0.1", "app.test", 1) // no secure context
+	inBothBrowsers(t, func(t *testing.T, open opener) {
+		node := embed(t, cluster.Config{Dev: true})
+		mux := http.NewServeMux()
+		mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<!doctype html>") })
+		mux.Handle("GET /live.js", web.FeedScript())
+		mux.Handle("GET /live", web.Feed(node, web.FeedConfig{Views: func(*http.Request) (string, map[string]tree.Query, error) {
+			return "anna", map[string]tree.Query{"item": tree.Subtree(tree.Path{"item"})}, nil
+		}}))
+		secure := httptest.NewUnstartedServer(mux)
+		secure.EnableHTTP2 = true
+		secure.StartTLS()
+		t.Cleanup(func() { kill(secure) })
+		plain := strings.Replace(serveUntilEnd(t, mux).URL, "127.0.0.1", insecureHost, 1) // no secure context
 
-	for _, c := range []struct {
-		url    string
-		feeds  int
-		hidden string
-	}{{secure.URL, 8, "live"}, {plain, 1, "polling"}} {
-		v := openWindow(t, browser, c.url)
-		v.run(fmt.Sprintf(`import('/live.js').then(({ live }) => { window.feeds = Array.from({ length: %d }, () => live('/live')) })`, c.feeds))
-		for _, state := range []string{"live", c.hidden, "live"} {
-			v.await(fmt.Sprintf(`window.feeds?.every((feed) => feed.status.state === %q)`, state))
-			written := must(node.Put(t.Context(), tree.Path{"item"}, c.url+state))
-			v.run(fmt.Sprintf(`window.items = null; Promise.all(feeds.map((feed) => feed.reached(%d).then(() => feed.views.item))).then((all) => { items = all })`, written))
-			v.await(fmt.Sprintf(`items?.every((item) => item === %q)`, c.url+state))
-			v.run(`Object.defineProperty(document, 'hidden', { value: !document.hidden, configurable: true }); document.dispatchEvent(new Event('visibilitychange'))`)
+		for _, c := range []struct {
+			url    string
+			feeds  int
+			hidden string
+		}{{secure.URL, 8, "live"}, {plain, 1, "polling"}} {
+			v := open(c.url)
+			v.run(fmt.Sprintf(`import('/live.js').then(({ live }) => { window.feeds = Array.from({ length: %d }, () => live('/live')) })`, c.feeds))
+			for _, state := range []string{"live", c.hidden, "live"} {
+				v.await(fmt.Sprintf(`window.feeds?.every((feed) => feed.status.state === %q)`, state))
+				written := must(node.Put(t.Context(), tree.Path{"item"}, c.url+state))
+				v.run(fmt.Sprintf(`window.items = null; Promise.all(feeds.map((feed) => feed.reached(%d).then(() => feed.views.item))).then((all) => { items = all })`, written))
+				v.await(fmt.Sprintf(`items?.every((item) => item === %q)`, c.url+state))
+				v.run(`Object.defineProperty(document, 'hidden', { value: !document.hidden, configurable: true }); document.dispatchEvent(new Event('visibilitychange'))`)
+			}
+			v.run(`feeds.forEach((feed) => feed.close())`)
 		}
-		v.run(`feeds.forEach((feed) => feed.close())`)
-	}
+	})
 }

@@ -83,7 +83,8 @@ func (a app) views(r *http.Request) (string, map[string]tree.Query, error) {
 	if err != nil {
 		slog.Warn("cannot build the views", "user", user, "error", err) // the feed neither sends nor logs the text
 	}
-	return user, map[string]tree.Query{"rooms": rooms, "count": count}, err
+	name := tree.Subtree(a.sessionOf(r).Path().Child("user"))
+	return user, map[string]tree.Query{"user": name, "rooms": rooms, "count": count}, err
 }
 
 // sessionAge is the lifetime of a session. Its TTL only removes the item, and can do so late, so each use also checks Expires.
@@ -99,12 +100,17 @@ func (a app) session(token string) cluster.Ref[session] {
 	return a.sessions.Ref(fmt.Sprintf("%x", sha256.Sum256([]byte(token))))
 }
 
-func (a app) user(r *http.Request) (string, error) {
+// sessionOf returns the session of a request. Without a cookie, it is one that does not exist.
+func (a app) sessionOf(r *http.Request) cluster.Ref[session] {
 	cookie, err := r.Cookie("session")
 	if err != nil {
-		return "", web.ErrUnauthenticated
+		return a.session("")
 	}
-	stored, err := a.session(cookie.Value).Get() // a local read, which does not block
+	return a.session(cookie.Value)
+}
+
+func (a app) user(r *http.Request) (string, error) {
+	stored, err := a.sessionOf(r).Get() // a local read, which does not block
 	if err != nil {
 		return "", err
 	}
