@@ -83,14 +83,31 @@ func (tx *Tx) readsWhole(path tree.Path, view *tree.Tree) bool {
 	return whole && !entries.HasLinks() && !slices.ContainsFunc(tx.moving, path.HasPrefix)
 }
 
-// readSpelling adds to the read set that no entry comes to store a field of query's filter under a key in another case,
-// which the members would read as missing when they repeat query. It reports false if the read set has no room for that.
+// readSpelling adds to the read set that no entry comes to store a field of query's filter or order under a key in another
+// case, which the members would read as missing when they repeat query. It reports false if the read set has no room for that.
 func (tx *Tx) readSpelling(query tree.Query) bool {
 	if !tx.checksChanges(query.Path()) {
 		return true
 	}
 	fields, err := tree.SearchedFields(query)
 	return err == nil && tx.rememberSearched(query.Path(), &fields)
+}
+
+// readQuerySpelling adds to the read set what a typed query reads beyond its untyped form, which the members repeat.
+func (tx *Tx) readQuerySpelling(query tree.Query) {
+	if !query.ReadsAnyCase() {
+		return
+	}
+	entries, _ := tx.base.Get(query.Path())
+	// The transaction's own writes can move a page on to further entries.
+	respelled := query.Respelled(tx.base) || len(tx.changes) > 0 && query.Respelled(tx.draft.Tree())
+	recorded := entries.Kind() == tree.Object && !respelled && tx.readSpelling(query)
+	if recorded {
+		return
+	}
+	for _, path := range readset.Fewest(slices.Clone(query.Reads(tx.base, fsm.MaxQueryWork))) {
+		tx.readBase(path, fsm.CondUnmodified)
+	}
 }
 
 // rememberSearched adds the condition for searched to the read set, and reports false if it has no room there.

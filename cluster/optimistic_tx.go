@@ -90,6 +90,10 @@ func (tx *Tx) Keys(path tree.Path) []string {
 // the query depends on their whole parent, such as a [Map], so any change there conflicts. To avoid that, query
 // before you write, or divide the transaction.
 //
+// A query from [Map.Query] or [Group.Query] also conflicts with a change to an entry that stores a field of its filter or
+// order as a link, or under a key in another case. If it meets such a key, any change among the entries conflicts. Until the last
+// member has been upgraded from v0.11.0, the commit misses a concurrent write that stores the first such key.
+//
 // A query that visits more than [fsm.MaxQueryWork] items returns nothing, and the
 // transaction fails with [ErrTooLarge]. The transaction also fails if all its
 // queries together exceed that limit, or if its own writes take a query beyond
@@ -106,9 +110,6 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	}
 	// The members know no Go types, so they compare the whole entries.
 	stored := query.Untyped()
-	if query.Respelled(tx.base) {
-		tx.readBase(query.Path(), fsm.CondUnmodified)
-	}
 	err = tx.readResult(stored.String(), stored)
 	if err != nil {
 		const advice = "Tx.Query uses no index, so use Map.FindIn instead, or Map.Unique for a unique field"
@@ -116,6 +117,7 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 		return tree.Value{}, false
 	}
 	tx.readQueryInputs(stored)
+	tx.readQuerySpelling(query)
 	// The transaction's own writes, such as links, can make the query far more expensive.
 	value, exists, err = tx.draft.EvalWithin(query, tree.MaxAfreshWork)
 	if err != nil {

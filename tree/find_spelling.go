@@ -199,6 +199,11 @@ func (s *selection) meetsRespelled(e *evaluation, r *record) bool {
 	return false
 }
 
+// ReadsAnyCase reports whether the filter or order of q reads the keys of a Go type, in whatever case they are stored.
+//
+// It is exported for gstate's own packages.
+func (q Query) ReadsAnyCase() bool { return q.shape != nil && q.shape.selection.hasSpelling() }
+
 // Respelled reports whether the filter or order of a query from [QueryFor] reads a field that an entry of t has in another
 // case. The result of [Query.Untyped] then does not determine that of q.
 //

@@ -10,8 +10,8 @@ import (
 //
 // It is exported for gstate's own packages.
 type Searched struct {
-	// Filter is a query of which only the "where" clause counts. It can accept more entries than the search, which
-	// may need a Go type.
+	// Filter is a query of which only the "where" and "match" clauses count. It can accept more entries than the search,
+	// which may need a Go type. With a pattern, the entries are its matches, and Found, Low and High are not set.
 	Filter Query
 	// Found has the keys of the page, and of the match after it.
 	Found []string
@@ -64,20 +64,25 @@ func searchedBy(typ reflect.Type, t *Tree, p Path, search Search, indexes []Inde
 	return searched, err == nil
 }
 
-// SearchedFields returns a Searched that tests the same fields as the filter of q, but that no entry satisfies. So
+// SearchedFields returns a Searched that tests the same fields as the filter and order of q, but that no entry satisfies. So
 // its check fails only for a changed entry that q may read differently than a Go type does.
 //
 // It is exported for gstate's own packages.
 func SearchedFields(q Query) (Searched, error) {
 	never := []Condition{Not(Condition{})} // a query has no empty "$or"
 	seen := map[string]bool{}
-	for _, o := range q.where().appendOperands(nil) {
+	which := q.outermost()
+	for _, o := range which.operands() {
 		name := o.String()
 		if !seen[name] {
 			seen[name], never = true, append(never, Field(name).In())
 		}
 	}
-	filter, err := Subtree(nil).Select(Count().Where(Or(never...)))
+	shape := Count().Where(Or(never...))
+	if which.match != nil {
+		shape = shape.Match(which.match.String())
+	}
+	filter, err := Subtree(nil).Select(shape)
 	return Searched{Filter: filter}, err
 }
 
@@ -86,10 +91,10 @@ func (s *Searched) covers(key string) bool {
 	return (s.Low == nil || CompareKeys(key, *s.Low) > 0) && (s.High == nil || CompareKeys(key, *s.High) < 0)
 }
 
-// where returns the filter of q's outermost selection, or nil if it has none.
-func (q Query) where() condition {
+// outermost returns the outermost selection of q, or an empty one if it has none.
+func (q Query) outermost() *selection {
 	if q.shape == nil || q.shape.selection == nil {
-		return nil
+		return &selection{limit: noLimit}
 	}
-	return q.shape.selection.where
+	return q.shape.selection
 }

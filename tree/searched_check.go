@@ -43,13 +43,29 @@ func (c *SearchCheck) Unchanged(draft *Edit, p Path, s *Searched, since uint64) 
 			return false
 		}
 	}
-	where := s.Filter.where()
-	operands, e := where.appendOperands(nil), &evaluation{root: draft.root, meter: limit(c.Work)}
-	affected := slices.ContainsFunc(c.changedEntries(entries, since), func(entry *record) bool {
-		return !e.spend(1) || !e.step(keySteps(entry.key)) || s.covers(entry.key) && e.mayMatch(entry, where, operands)
+	which := s.Filter.outermost()
+	operands, e := which.where.appendOperands(nil), &evaluation{root: draft.root, meter: limit(c.Work)}
+	affected := c.anyChanged(e, entries, since, which.match, func(entry *record) bool {
+		return s.covers(entry.key) && e.mayMatch(entry, which.where, operands)
 	})
 	c.Work = max(e.left, 0)
 	return !affected && e.left >= 0
+}
+
+// anyChanged reports whether test holds for a changed descendant of parent that matches p, or for a changed child if p
+// is empty. It also reports true if the work is exhausted, or for a change at a "**".
+func (c *SearchCheck) anyChanged(e *evaluation, parent Item, since uint64, p pattern, test func(*record) bool) bool {
+	return slices.ContainsFunc(c.changedEntries(parent, since), func(child *record) bool {
+		switch {
+		case !e.spend(1) || !e.step(keySteps(child.key)) || len(p) > 0 && p[0].wild == anyKeys:
+			return true
+		case len(p) > 0 && p[0].wild == oneKey && p[0].key != child.key:
+			return false
+		case len(p) > 1:
+			return !child.isLeaf() && c.anyChanged(e, Item{rec: child}, since, p[1:], test)
+		}
+		return test(child)
+	})
 }
 
 // changedEntries returns the children of entries that have changed after since, in key order. It stops once they are

@@ -209,3 +209,44 @@ func TestMigrateStoresKeysInTheCaseOfTheType(t *testing.T) {
 		}
 	})
 }
+
+func TestTransactionDetectsTheFirstKeyInAnotherCase(t *testing.T) {
+	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+		ctx, node, root := t.Context(), v.Node(v.Leader()), tree.Path{"records"}
+		records, blocked := cluster.NewMap[retagged](node, root), tree.Field("blocked").Equals(true)
+		ofMap := scenarios.Must(records.Query(blocked))
+		ofGroup := scenarios.Must(scenarios.Must(cluster.NewGroup[retagged](node, "records.*.users")).Query(blocked))
+		highest := scenarios.Must(ofMap.Select(tree.Each(tree.Whole()).OrderByDescending("userID").Limit(1)))
+		const inMap, inGroup = `{"a":{"blocked":true,"userID":1}}`, `{"t":{"users":{"a":{"blocked":true}}}}`
+		for name, c := range map[string]struct {
+			query           tree.Query
+			stored, written string
+			attempts        int
+		}{
+			"a new entry":          {ofMap, inMap, `{"b":{"Blocked":true}}`, 2},
+			"a new map":            {ofMap, ``, `{"b":{"Blocked":true}}`, 2},
+			"a field of the order": {highest, inMap, `{"b":{"blocked":true,"UserID":2}}`, 2},
+			"an entry of a group":  {ofGroup, inGroup, `{"t":{"users":{"b":{"Blocked":true}}}}`, 2},
+			"a parent in a group":  {ofGroup, inGroup, `{"u":{"users":{"b":{"Blocked":true}}}}`, 2},
+			"no match":             {ofMap, inMap, `{"b":{"blocked":false,"UserID":2}}`, 1},
+			"no match in a group":  {ofGroup, inGroup, `{"t":{"Blocked":true,"bots":{"b":{"Blocked":true}},"users":{"b":{"blocked":false}}}}`, 1},
+		} {
+			scenarios.Must(node.Delete(ctx, root))
+			if c.stored != "" {
+				scenarios.Must(node.Put(ctx, root, json.RawMessage(c.stored)))
+			}
+			attempts := 0
+			scenarios.Must(node.Transact(ctx, func(tx *cluster.Tx) error {
+				value, _ := tx.Query(c.query)
+				attempts++
+				if attempts == 1 {
+					scenarios.Must(node.Set(ctx, root, json.RawMessage(c.written)))
+				}
+				return tx.Put(tree.Path{"seen"}, value)
+			}))
+			if attempts != c.attempts {
+				t.Errorf("%s: %d attempts, want %d", name, attempts, c.attempts)
+			}
+		}
+	})
+}
