@@ -16,6 +16,9 @@ import (
 // is in the history like any other, and may exceed the size limit of a write. Revert returns the
 // tree's revision after it. To revert to a time, call [Node.RevisionAt] first.
 //
+// If path is at or inside an element of an array, and a removal or a reordering has since given its index to another element,
+// Revert fails with [ErrWrongKind]. Revert the whole array instead.
+//
 // An item is temporary if it has a lease, is [Ephemeral], or is owned by such an item. If data of that kind, or data with
 // [KeepWhile] or [OnLeave], has been removed since the earlier revision, Revert fails with [ErrWrongKind], because the history
 // does not have those rules: call [Node.PlanRevert], and then [RevertPlan.SkipTemporary] or [RevertPlan.KeepTemporary].
@@ -109,7 +112,7 @@ func (p *RevertPlan) KeepTemporary(ctx context.Context) error {
 }
 
 // PlanRevert prepares a [Node.Revert] and changes nothing. It blocks and fails as [Node.Read] and
-// [Node.TreeAt] do. The error matches [ErrInvalid] for a future revision.
+// [Node.TreeAt] do. The error matches [ErrInvalid] for a future revision, and [ErrWrongKind] for an element that has moved.
 // It matches [ErrCompacted] also if a change from before feature level 4 has removed a part of the item,
 // because such a change does not tell a lock from data.
 func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) (*RevertPlan, error) {

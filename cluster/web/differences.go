@@ -23,7 +23,7 @@ func listedDifferences(old, next tree.Item, path tree.Path) iter.Seq[tree.Change
 				}
 				at := change.Path[:depth]
 				examined := last.Path != nil && last.Path.HasPrefix(at)
-				if !examined && a.Kind() == tree.Array && elementsMoved(a, b) {
+				if !examined && a.Kind() == tree.Array && tree.ElementsMoved(a, b) {
 					change = tree.Change{Path: append(tree.Path{}, at...), Old: a, New: b}
 				}
 			}
@@ -32,39 +32,6 @@ func listedDifferences(old, next tree.Item, path tree.Path) iter.Seq[tree.Change
 			}
 		}
 	}
-}
-
-// elementsMoved reports whether two versions of an array differ by more than edits in place, or than elements
-// that were added or removed at the end.
-func elementsMoved(old, next tree.Item) bool {
-	var key string
-	var first tree.Change
-	for change := range tree.DiffValues(old, next, nil) {
-		if change.Path[0] == key {
-			continue
-		}
-		key = change.Path[0]
-		a, inOld := old.Child(key)
-		b, inNext := next.Child(key)
-		switch {
-		case !inOld || !inNext:
-			return false // the common elements come first
-		case old.Len() != next.Len():
-			return true
-		case !first.Old.Exists():
-			first = tree.Change{Old: a, New: b}
-		case haveEqualValues(a, first.New) || haveEqualValues(b, first.Old):
-			return true
-		}
-	}
-	return false
-}
-
-func haveEqualValues(a, b tree.Item) bool {
-	for range tree.DiffValues(a, b, nil) {
-		return false
-	}
-	return true
 }
 
 // deletedBy counts the items that a difference deletes, without and with their descendants.

@@ -105,6 +105,10 @@ func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64, ke
 		}
 	}
 	plan.New, _ = target.Tree.Get(path)
+	err = plan.checkElements(ctx, session, state.Tree)
+	if err != nil {
+		return nil, err
+	}
 	plan.target, plan.kept, plan.obstacle = target.Tree, target.Temporary, target.Obstacle
 	plan.Skipped, plan.Kept, plan.declare = skipped, target.Kept, recipes.returning(target.Tree)
 	plan.Persisted, plan.Leased = len(plan.persist), len(target.Shared)-len(plan.persist)
