@@ -65,7 +65,8 @@ func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Map
 //
 // No part of an event shows another entry: the embedded [Event] describes a map that has only the selected entries.
 // It has no Value, as with [OnlyChanges], and its Results may visit every entry. Its Expelled lists only deletions
-// that have changed a selected entry, but its Reasons can include those of other entries' changes, such as [ReasonWrite].
+// that have changed a selected entry, and its Reasons only the causes of writes to the entries that have changed. For a consumer
+// that lags beyond the history, Reasons can lack some of those.
 //
 // The filter follows no links. Changes of other entries can delay a [Progress] event by up to one more interval.
 // If Find would reject the condition, the watch ends with that error.
@@ -197,6 +198,9 @@ func (w *entryIteration) run(ctx context.Context, options []WatchOption, events 
 		}
 		if w.partial() && !w.quiet.admit(&event, listed || len(failures) > 0) {
 			continue
+		}
+		if w.partial() && !w.quiet.options.every {
+			event.Reasons = w.ownReasons(ctx, event)
 		}
 		for _, failure := range failures {
 			if !events.send(event, false, failure) {

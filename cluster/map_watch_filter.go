@@ -42,11 +42,11 @@ func (f *entryFilter) restrict(e *Event) {
 	e.filter = f
 	all := e.Expelled
 	e.Expelled = nil
-	if e.before == nil || len(all) == 0 {
-		return
+	if e.before != nil && len(all) > 0 {
+		e.Expelled = f.ownExpelled(all, e.before.Item(), e.result.Item())
 	}
-	e.Expelled = f.ownExpelled(all, e.before.Item(), e.result.Item())
-	e.Reasons &^= reasonsOf(all) &^ reasonsOf(e.Expelled)
+	// A dependent goes in the same change as its owner, and a routed watch does not list the deletions of other entries.
+	e.Reasons &^= reasonsOf(all).With(ReasonKeeper) &^ reasonsOf(e.Expelled)
 }
 
 func reasonsOf(expelled []Expelled) (reasons Reasons) {
@@ -60,12 +60,7 @@ func reasonsOf(expelled []Expelled) (reasons Reasons) {
 // old and now are the items at the root of the entries. It does not modify expelled.
 func (f *entryFilter) ownExpelled(expelled []Expelled, old, now tree.Item) []Expelled {
 	own, depth := map[string]bool{}, 0 // own has the paths of those entries and of their ancestors
-	for child := range f.entries.Diff(old, now) {
-		was, is := child.Items()
-		if !f.shows(was) && !f.shows(is) {
-			continue
-		}
-		path, _ := f.entries.Path(child.Key)
+	for _, path := range f.changedPaths(f.entries, old, now) {
 		depth = len(path)
 		for n := range path {
 			own[path[:n+1].String()] = true
@@ -74,6 +69,18 @@ func (f *entryFilter) ownExpelled(expelled []Expelled, old, now tree.Item) []Exp
 	return slices.DeleteFunc(slices.Clone(expelled), func(gone Expelled) bool {
 		return !own[gone.Path[:min(len(gone.Path), depth)].String()]
 	})
+}
+
+// changedPaths returns the paths of the entries that differ in old and now, and that f selects in either. A nil filter selects all.
+func (f *entryFilter) changedPaths(entries tree.Group, old, now tree.Item) (paths []tree.Path) {
+	for child := range entries.Diff(old, now) {
+		was, is := child.Items()
+		if f == nil || f.shows(was) || f.shows(is) {
+			path, _ := entries.Path(child.Key)
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 // shows reports whether entry exists and satisfies the condition. An error of the condition ends the watch elsewhere.

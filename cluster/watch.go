@@ -24,7 +24,8 @@ type Event struct {
 	// Exists reports whether the query has a result.
 	Exists bool
 	// Reasons lists the causes of the changes since the previous event, not counting
-	// progress events. It is empty in the first event and when Reset is set.
+	// progress events. It is empty in the first event and when Reset is set. If an event of [Node.Watch] covers
+	// several revisions, it lists the causes of all their writes to the queried items, also to those that a filter rejects.
 	Reasons Reasons
 	// Expelled lists the items that were deleted automatically since the previous
 	// event, in order of deletion. It covers the items at, below or above the query's
@@ -52,6 +53,8 @@ type Event struct {
 	result, before *tree.Result
 	// filter hides the other entries of result and before in an event of WatchWhere, and is nil in any other.
 	filter *entryFilter
+	// quietUntil is a revision after which all changes that the event reports were made.
+	quietUntil uint64
 	// ofView marks an event for the reducer of a View, whose Changes are always child by child.
 	ofView bool
 	// time is Position.Time.

@@ -233,7 +233,7 @@ func (w *watchLoop) report(result *watch.LastResult, current *tree.Tree, update 
 		w.advance(result, current.Revision())
 		return nil
 	}
-	return w.emit(Event{Reasons: w.unreported.Reasons}, result, current.Revision())
+	return w.emit(Event{Reasons: w.unreported.Reasons, quietUntil: update.UnchangedUntil}, result, current.Revision())
 }
 
 // authorize calls the GuardLinks callback if the result follows links.
@@ -266,7 +266,7 @@ func (w *watchLoop) emit(e Event, result *watch.LastResult, revision uint64) err
 	if w.lastSent != nil {
 		e.before = w.lastSent.Load()
 	}
-	e.Exists = e.result.Exists()
+	e.Exists, e.quietUntil = e.result.Exists(), max(e.quietUntil, w.revision)
 	if !w.options.onlyChanges {
 		e.Value, _ = e.result.LazyValue(e.before)
 	}

@@ -42,7 +42,8 @@ func (s Scope) key() string {
 
 // overlaps reports whether the item at p is in a subtree, or an ancestor of one.
 func (s Scope) overlaps(p tree.Path) bool {
-	return slices.ContainsFunc(s, func(root tree.Path) bool { return root.HasPrefix(p) || p.HasPrefix(root) })
+	i, _ := slices.BinarySearchFunc(s, p, slices.Compare[tree.Path])
+	return i < len(s) && s[i].HasPrefix(p) || i > 0 && p.HasPrefix(s[i-1])
 }
 
 // noTree is the base of a tree that shares no memory.

@@ -150,3 +150,52 @@ func TestAFilteredEventHasTheAutomaticDeletionsOfItsOwnEntries(t *testing.T) {
 		}
 	})
 }
+
+func TestAFilteredEventHasOnlyTheReasonsOfItsOwnEntries(t *testing.T) {
+	type job struct {
+		Tenant string `json:"tenant"`
+	}
+	mine, foreign, root := job{"mine"}, job{"foreign"}, tree.Path{"jobs"}
+	for name, c := range map[string]struct {
+		writes [][]cluster.Op
+		want   string
+	}{
+		"a foreign transaction": {[][]cluster.Op{
+			{cluster.Put(root.Child("x"), foreign), cluster.Put(root.Child("y"), foreign)}, {cluster.Put(root.Child("a"), mine)},
+		}, "write"},
+		"a foreign write": {[][]cluster.Op{
+			{cluster.Put(root.Child("a"), mine), cluster.Put(root.Child("b"), mine)}, {cluster.Put(root.Child("x"), foreign)},
+		}, "transaction"},
+		"a foreign write beside a deletion": {[][]cluster.Op{
+			{cluster.Put(root.Child("x"), foreign)}, {cluster.Expire(root.Child("own"), time.Second)},
+		}, "lease"},
+		"a foreign merge": {[][]cluster.Op{
+			{cluster.Put(root.Child("a"), mine), cluster.Put(root.Child("b"), mine)}, {cluster.Set(root, map[string]job{"x": foreign})},
+		}, "transaction"},
+		"a foreign dependent": {[][]cluster.Op{{cluster.Delete(root.Child("own"))}}, "write"},
+		"both its own": {[][]cluster.Op{
+			{cluster.Put(root.Child("a"), mine), cluster.Put(root.Child("x"), foreign)}, {cluster.Put(root.Child("b"), mine)},
+		}, "write, transaction"},
+	} {
+		for _, lag := range []time.Duration{5 * time.Second, 10 * time.Minute} {
+			t.Run(fmt.Sprint(name, " ", lag), func(t *testing.T) {
+				testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+					node := v.Node(v.Leader())
+					scenarios.MustApply(t, node, cluster.Put(root.Child("own"), mine),
+						cluster.Put(root.Child("kept"), foreign), cluster.KeepWhile(root.Child("kept"), root.Child("own")))
+					next, stop := iter.Pull2(cluster.NewMap[job](node, root).WatchWhere(t.Context(), tree.Field("tenant").Equals("mine")))
+					defer stop()
+					next()
+					for _, ops := range c.writes {
+						scenarios.MustApply(t, node, ops...)
+					}
+					time.Sleep(lag)
+					event, err, _ := next()
+					if err != nil || event.Reasons.String() != c.want {
+						t.Errorf("got the reasons %q and the error %v, want %q", event.Reasons, err, c.want)
+					}
+				})
+			})
+		}
+	}
+}
