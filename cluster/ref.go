@@ -163,7 +163,8 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 // If T is any struct, Put keeps the queues and ID generators of package recipe inside the item, and does not lower a
 // generator's number. From feature level 10, it fails with [ErrWrongKind] if value removes a map entry, or clears a field, that
 // contains a generator or tasks, or if T is no struct and value omits those. A value that carries a copy of a queue, as in a
-// tree.Unknown, writes that copy, and fails if the copy lacks a task.
+// tree.Unknown, writes that copy, and fails if the copy lacks a task, or has one that has finished. If the queue has drained
+// since, the copy brings its tasks back.
 //
 // Below feature level 10, a Put that keeps something counts as an operation for each field. In [OnLeave], or in a
 // [Transaction] with Else, the Put of a plain struct then always does, and deletes only the undeclared children that this node has.

@@ -11,7 +11,7 @@ import (
 )
 
 // A value that overwrites a record would also remove the recipes inside it. From KeepLevel on, an operation that stores
-// a value is refused if that value omits or lowers a sequence, or omits a task of a queue, strictly below the operation's path.
+// a value is refused if that value omits or lowers a sequence, or omits or adds a task of a queue, strictly below the operation's path.
 // Operation.Keeps selects another outcome.
 
 // Keep says what an [OpPut] or an [OpReplace] does with stored items that its value omits. With 0, it deletes them, but
@@ -190,7 +190,34 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 	case (value.Kind() == tree.Null || value.Kind() == tree.Object && value.Len() == 0) && s.keep(path):
 		return s.cost.spend(pathCost(path))
 	}
-	return s.checkTasks(item, value, merged)
+	err := s.checkTasks(item, value, merged)
+	if err != nil {
+		return err
+	}
+	return s.checkAdded(item, value, 0)
+}
+
+// checkAdded returns errRecipeInUse if value has a task that item lacks, as a copy does whose task has finished or moved since.
+// item is depth keys below a queue. A task is what checkRecords takes for one.
+func (s *omissionSearch) checkAdded(item tree.Item, value tree.Value, depth int) error {
+	for key, member := range value.Members() {
+		if member.Kind() != tree.Object || member.Len() == 0 {
+			continue
+		}
+		err := s.cost.spend(lookupCost)
+		if err != nil {
+			return err
+		}
+		child, exists := item.Child(key)
+		if !exists && depth > 0 {
+			return errRecipeInUse
+		}
+		err = s.checkAdded(child, member, depth+1)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkTasks returns errRecipeInUse if value omits a task of queue.

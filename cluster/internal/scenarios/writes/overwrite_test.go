@@ -195,3 +195,16 @@ func TestTypedPutOfACarriedCopyLosesNoTask(t *testing.T) {
 		r.expect("old Former Name ids queues")
 	})
 }
+
+func TestOutdatedCopyBringsBackNoFinishedTask(t *testing.T) {
+	withBusyRecord(t, func(r busyRecord) {
+		scenarios.Must(r.queue().Put(r.ctx, "later"))
+		copied, _ := r.node.Tree().Get(r.Path())
+		scenarios.Must(0, scenarios.Must(r.queue().Take(r.ctx)).Ack(r.ctx))
+		for name, op := range map[string]func(tree.Path, any) cluster.Op{"put": cluster.Put, "set": cluster.Set} {
+			_, err := r.node.Apply(r.ctx, op(r.Path(), copied.Value()))
+			mustBeWrongKind(r.t, name, err)
+		}
+		r.expect("old Former Name ids queues")
+	})
+}
