@@ -363,6 +363,8 @@ func (p *migration) writeOne(ctx context.Context, path tree.Path) error {
 		return p.entries.unique.do(tx, putRecord(path, stored, rewritten))
 	})
 	switch {
+	case errors.Is(err, ErrQuota):
+		return p.meetLimit(path, err)
 	case err != nil:
 		return p.failed(path, err)
 	case decodeErr != nil:

@@ -44,3 +44,23 @@ func TestFullTenantDoesNotStopTheMigrationOfOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestFullTenantDoesNotStopTheContendedEntriesOfOthers(t *testing.T) {
+	atLevel(t, fsm.KnownLevel, func(a tenant, _ *testcluster.Virtual) {
+		team := func(name string) tree.Path { return tree.Path{"tenants", name, "teams", "t"} }
+		scenarios.MustApply(a.t, a.node, cluster.Put(team("a"), org{Name: "a"}), cluster.Put(team("b"), org{Name: "b"}))
+		scenarios.Must(0, a.node.SetQuota(a.ctx, tenantsPath.Child("a"), cluster.Quota{Bytes: 1}))
+		calls := map[string]int{}
+		result, err := scenarios.Must(cluster.NewGroup[org](a.node, "tenants.*.teams")).Migrate(a.ctx, func(o org) (org, error) {
+			calls[o.Name]++
+			if calls[o.Name] <= 2 { // conflicts in the batch and alone, so that the entry is postponed
+				scenarios.MustApply(a.t, a.node, cluster.Delete(team(o.Name)), cluster.Put(team(o.Name), org{Name: o.Name}))
+			}
+			o.Labels = map[string]int{"new": 1}
+			return o, nil
+		})
+		if !errors.Is(err, cluster.ErrQuota) || result.Changed != 1 || strings.Count(err.Error(), "revision") != 1 {
+			a.t.Errorf("got %d changed entries and %v, want 1 and the quota of tenants.a", result.Changed, err)
+		}
+	})
+}
