@@ -79,7 +79,7 @@ func (a *Arbiter) ServeTurn(ctx context.Context, _ string, body []byte) ([]byte,
 }
 
 // ServeEnd ends a turn that has changed none of its keys.
-func (a *Arbiter) ServeEnd(ctx context.Context, _ string, body []byte) ([]byte, error) {
+func (a *Arbiter) ServeEnd(ctx context.Context, from string, body []byte) ([]byte, error) {
 	var id uint64
 	err := peer.DecodeNumbers(body, &id)
 	if err != nil {
@@ -87,7 +87,9 @@ func (a *Arbiter) ServeEnd(ctx context.Context, _ string, body []byte) ([]byte, 
 	}
 	// The turn may have changed a list of children, and a follower applies that write before the leader does.
 	// Without this wait, the leader's own calls would fail in each turn that follows a follower's.
-	_ = a.catchUp(ctx) // a stale tree only causes a conflict
+	if from != a.env.Self {
+		_ = a.catchUp(ctx) // a stale tree only causes a conflict
+	}
 	a.remove(id)
 	return nil, nil
 }

@@ -43,3 +43,17 @@ func TestTurnAfterAFollowersIncludesItsWrite(t *testing.T) {
 		}
 	})
 }
+
+func TestLeaderEndsItsOwnTurnWithoutWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := peertest.New(t, "a")
+		arbiter := turns.NewArbiter(leader.Env, func(context.Context) error {
+			t.Error("the leader has waited for the unrelated writes in flight")
+			return nil
+		})
+		_, err := arbiter.ServeEnd(t.Context(), "a", peer.EncodeNumbers(1))
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
