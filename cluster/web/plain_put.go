@@ -33,7 +33,7 @@ func (h *handler) plainPut(ctx context.Context, c *call) error {
 	if plan.difference != "" && c.rights(Read, c.path) { // a repeated request gets the stored refusal, whatever its own plan is
 		difference = plan.difference
 	}
-	return &cluster.Error{Operation: "put", Path: c.path, Revision: plan.revision, Err: ambiguousPutError(difference)}
+	return &cluster.Error{Operation: "put", Path: c.path, Revision: plan.revision, Err: ambiguousPutError{difference, len(c.path) == 0}}
 }
 
 // merges reports whether a set of value at path keeps anything of an existing item.
@@ -65,11 +65,18 @@ func adviseMerge(err error) error {
 }
 
 // ambiguousPutError is a cluster.ErrWrongKind, a code that clients of every release treat as a final
-// failure. Its text says how merging and overwriting differ.
-type ambiguousPutError string
+// failure.
+type ambiguousPutError struct {
+	// difference says how merging and overwriting differ.
+	difference string
+	atRoot     bool
+}
 
 func (e ambiguousPutError) Error() string {
-	return string(e) + ": add merge=true to merge the body into the item, or merge=false to overwrite the item"
+	if e.atRoot {
+		return e.difference + ": add merge=true to merge the body into the root, which cannot be overwritten"
+	}
+	return e.difference + ": add merge=true to merge the body into the item, or merge=false to overwrite the item"
 }
 
 func (ambiguousPutError) Unwrap() error { return cluster.ErrWrongKind }

@@ -168,3 +168,13 @@ func TestConcurrentPlainPutsOfOneShapeAllSucceed(t *testing.T) {
 		callers.Wait()
 	})
 }
+
+func TestPlainPutAtTheRootAdvisesOnlyAMerge(t *testing.T) {
+	onOneNode(t, func(t *testing.T, node *cluster.Node) {
+		ask(t, node, `PUT /v1/state/doc 1`)
+		refusal := ask(t, node, `PUT /v1/state/ {"new":1}`)
+		if !strings.HasPrefix(refusal, "409 ") || !strings.Contains(refusal, "merge=true") || strings.Contains(refusal, "merge=false") {
+			t.Errorf("got %s, want 409 with the advice merge=true alone", refusal)
+		}
+	})
+}
