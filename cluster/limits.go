@@ -52,8 +52,9 @@ func (q QuotaUse) Share() float64 { return q.Quota.Share(q.Usage) }
 // logs a warning when a quota is 80% full. The locks, claims and other coordination of
 // package recipe may exceed a quota by a bounded amount; see [fsm.Quota].
 //
-// [OnLeave] operations and restores are exempt. A restore brings back the backup's
-// quotas, and keeps those of other paths.
+// [OnLeave] operations may fill twice the quota, plus 1,024 items or children and 64 KiB, and are
+// dropped beyond that. Restores are exempt. A restore brings back the backup's quotas, and keeps
+// those of other paths.
 func SetQuota(path tree.Path, quota Quota) Op { return newOp(fsm.OpQuota, path, quota.Value()) }
 
 // SetQuota sets the quota for path, or removes it if quota is zero; see [SetQuota]
