@@ -2,12 +2,15 @@ package recipe_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
@@ -21,6 +24,8 @@ type jumpingClock struct {
 	status tree.Value
 	// interrupt makes the function block until the period ends.
 	interrupt bool
+	// failure is the last error that Failed has got.
+	failure error
 }
 
 // runAt runs the schedule from 6 s to 35 s after start, and returns the times of the finished firings. All times count
@@ -36,7 +41,7 @@ func (j *jumpingClock) runAt(start time.Duration) (fired []time.Duration) {
 		if j.status.Kind() == tree.Object {
 			must(node.Put(t.Context(), jobPath.Child("status"), j.status))(t)
 		}
-		cfg := recipe.ScheduleConfig{When: fine, Missed: j.missed, Failed: func(time.Time, error) {}}
+		cfg := recipe.ScheduleConfig{When: fine, Missed: j.missed, Failed: func(_ time.Time, err error) { j.failure = err }}
 		stop := runSchedule(t, node, cfg, func(ctx context.Context, f recipe.Firing) error {
 			if j.interrupt {
 				<-ctx.Done()
@@ -120,5 +125,22 @@ func TestNoTimeFiresTwiceWhateverTheClocksDo(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// RunAll fires the times up to a clock that is ahead. They are done, so the schedule waits, and says so.
+func TestRunAllFiresEachTimeOnceAcrossAJump(t *testing.T) {
+	j := &jumpingClock{t: t, missed: recipe.RunAll}
+	all := slices.Concat(j.runAt(0), j.runAt(5*time.Minute), j.runAt(time.Minute))
+	if !errors.Is(j.failure, cluster.ErrWrongKind) || !strings.Contains(j.failure.Error(), "remove the item status") {
+		t.Errorf("while the schedule waits, Failed got %v", j.failure)
+	}
+	all = append(all, j.runAt(6*time.Minute)...)
+	var want []time.Duration
+	for at := 10 * time.Second; at <= 390*time.Second; at += 10 * time.Second {
+		want = append(want, at)
+	}
+	if !slices.Equal(all, want) {
+		t.Errorf("%v have fired, want %v", all, want)
 	}
 }
