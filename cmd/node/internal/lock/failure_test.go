@@ -183,7 +183,8 @@ func TestWaiterRejoinsAfterLosingItsEntry(t *testing.T) {
 func TestRemovedLockEndsItsCommand(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
-	holding := clitest.Start(t, "lock", lockText, "--ttl", "3s", "--addr", node.url, "--",
+	// SIGKILL follows after 15% of the TTL, which must leave a busy machine time to run the trap.
+	holding := clitest.Start(t, "lock", lockText, "--ttl", "10m", "--addr", node.url, "--",
 		"sh", "-c", `trap 'echo terminated; exit 0' TERM; echo running; while :; do sleep 0.05; done`)
 	holding.Await(t, "running")
 	if _, err := node.Remove(clitest.Context(t), node.last()); err != nil {
