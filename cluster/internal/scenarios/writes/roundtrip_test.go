@@ -61,18 +61,18 @@ func TestWriteTakesNoNeedlessRoundTrip(t *testing.T) {
 
 // TestRoundTripsOfCallsOnAFollower counts them in virtual time, where only the network takes any.
 func TestRoundTripsOfCallsOnAFollower(t *testing.T) {
+	const measuredCalls = 21
 	type call = func(ctx context.Context)
 	path := tree.Path{"item"}
 	set := func(node *cluster.Node) call {
 		return func(ctx context.Context) { scenarios.Must(node.Set(ctx, path, time.Now().UnixNano())) }
 	}
+	rewrite := func(tx *cluster.Tx) error {
+		count, _ := tx.Get(path)
+		return tx.Put(path, count.Int()+1)
+	}
 	transact := func(node *cluster.Node) call {
-		return func(ctx context.Context) {
-			scenarios.Must(node.Transact(ctx, func(tx *cluster.Tx) error {
-				tx.Get(path)
-				return tx.Put(path, time.Now().UnixNano())
-			}))
-		}
+		return func(ctx context.Context) { scenarios.Must(node.Transact(ctx, rewrite)) }
 	}
 	lock := func(node *cluster.Node) call {
 		mutex := scenarios.Must(recipe.NewMutex(node, path, 0))
@@ -99,8 +99,16 @@ func TestRoundTripsOfCallsOnAFollower(t *testing.T) {
 	}{
 		"Set":      {1, func(_ context.Context, node, _ *cluster.Node) call { return set(node) }},
 		"Transact": {1, func(_ context.Context, node, _ *cluster.Node) call { return transact(node) }},
-		"Transact on both followers": {4, func(_ context.Context, node, other *cluster.Node) call {
+		"Transact on both followers": {3, func(_ context.Context, node, other *cluster.Node) call {
 			return together(transact(node), transact(other))
+		}},
+		"Transact in a loop on both followers": {2, func(ctx context.Context, node, other *cluster.Node) call {
+			go func() {
+				for ctx.Err() == nil {
+					_, _ = other.Transact(ctx, rewrite) // it fails only at the end
+				}
+			}()
+			return transact(node)
 		}},
 		"Lock and Unlock": {2, func(_ context.Context, node, _ *cluster.Node) call { return lock(node) }},
 		"Lock and Unlock on both followers": {3, func(_ context.Context, node, other *cluster.Node) call {
@@ -124,6 +132,21 @@ func TestRoundTripsOfCallsOnAFollower(t *testing.T) {
 			go workers.Work(ctx, 4, func(context.Context, *recipe.Job[int]) error { started <- struct{}{}; return nil })
 			jobs := scenarios.Must(recipe.NewJobs[int](other, path, recipe.QueueConfig{}))
 			return func(ctx context.Context) { scenarios.Must(jobs.Put(ctx, 1)); <-started }
+		}},
+		"two jobs of one worker with a backlog": {2, func(ctx context.Context, node, _ *cluster.Node) call {
+			started := make(chan struct{})
+			jobs := scenarios.Must(recipe.NewJobs[int](node, path, recipe.QueueConfig{}))
+			for i := range 2 * measuredCalls {
+				scenarios.Must(jobs.Put(ctx, i))
+			}
+			go jobs.Work(ctx, 1, func(context.Context, *recipe.Job[int]) error {
+				select {
+				case started <- struct{}{}:
+				case <-ctx.Done():
+				}
+				return nil
+			})
+			return func(context.Context) { <-started; <-started }
 		}},
 		"Put, Take and Ack": {3, func(_ context.Context, node, _ *cluster.Node) call {
 			queue := scenarios.Must(recipe.NewQueue(node, path, recipe.QueueConfig{}))
@@ -154,7 +177,7 @@ func TestRoundTripsOfCallsOnAFollower(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				measured := test.prepare(ctx, c.Node(c.Followers()[0]), c.Node(c.Followers()[1]))
-				times := make([]time.Duration, 21)
+				times := make([]time.Duration, measuredCalls)
 				for i := range times {
 					began := time.Now()
 					measured(ctx)

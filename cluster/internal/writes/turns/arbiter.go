@@ -66,6 +66,11 @@ func (a *Arbiter) ServeTurn(ctx context.Context, _ string, body []byte) ([]byte,
 		a.remove(t.id)
 		return nil, context.Cause(ctx)
 	}
+	return peer.EncodeNumbers(t.id, a.begin(t, keys), peer.Flag(t.waited)), nil
+}
+
+// begin starts the turn of a granted ticket, which a change of its keys ends. It returns the applied index.
+func (a *Arbiter) begin(t *ticket, keys []tree.Path) (index uint64) {
 	state := a.env.Applied.State()
 	before := versionsOf(state.Tree, keys)
 	a.env.Tasks.Go(func(ctx context.Context) {
@@ -75,7 +80,7 @@ func (a *Arbiter) ServeTurn(ctx context.Context, _ string, body []byte) ([]byte,
 		defer context.AfterFunc(t.removed, cancel)()
 		_, _ = a.env.Applied.Await(ctx, func(now fsm.State) bool { return before.changedIn(now.Tree) }) // any result ends the turn
 	})
-	return peer.EncodeNumbers(t.id, state.Index, peer.Flag(t.waited)), nil
+	return state.Index
 }
 
 // ServeEnd ends a turn that has changed none of its keys.

@@ -17,6 +17,8 @@ type grant struct {
 	id     uint64
 	// waited reports that another turn came before this one.
 	waited bool
+	// ahead reports that the grant came before the end of that turn.
+	ahead bool
 }
 
 // acquire waits for the leader's grant, and until this node has applied the previous turn. It returns the
@@ -31,12 +33,27 @@ func (q *Queues) acquire(ctx context.Context, leader string, keys []tree.Path) g
 	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, q.env.LeaderWait)
 	defer cancel()
-	var id, index, waited uint64
-	if q.env.Peers.CallNumbers(ctx, leader, peer.KindTurn, encodeKeys(keys), &id, &index, &waited) != nil {
+	var id, index, waited, from uint64
+	kind, numbers := peer.KindTurn, []*uint64{&id, &index, &waited}
+	if q.asksAhead(leader) {
+		kind, numbers = peer.KindTurnAhead, append(numbers, &from)
+	}
+	err := q.env.Peers.CallNumbers(ctx, leader, kind, encodeKeys(keys), numbers...)
+	if err != nil {
 		return grant{}
 	}
+	g := grant{leader, id, waited != 0, from != 0}
+	if g.ahead {
+		q.awaitPrevious(ctx, g, keys, from)
+	} else {
+		q.awaitIndex(ctx, index)
+	}
+	return g
+}
+
+// awaitIndex waits until this node has applied an entry, or ctx is done.
+func (q *Queues) awaitIndex(ctx context.Context, index uint64) {
 	_, _ = q.env.Applied.Await(ctx, func(s fsm.State) bool { return s.Index >= index }) // a stale tree only causes a conflict
-	return grant{leader, id, waited != 0}
 }
 
 // release ends a turn that the leader has not seen end.

@@ -16,7 +16,8 @@
 //     is an update of a single item, which runs on the result of earlier updates of that item (slot.go).
 //  5. The leader ends the turn as soon as it applies a change to one of the keys. That change has either
 //     completed the turn or invalidated it, and waiting for a release would add a round trip. The node releases
-//     any other turn, such as one for a list of children.
+//     any other turn, such as one for a list of children. A follower that is next in line begins its turn when it
+//     applies that change itself (ahead.go).
 package turns
 
 import "time"

@@ -48,6 +48,8 @@ func (q *Queues) takeTurn(ctx context.Context, own *queue, keys []tree.Path, g g
 	}
 	if !before.changedIn(q.env.Applied.State().Tree) {
 		q.release(ctx, g)
+	} else if g.ahead { // the leader may have applied the change before it began the turn, and would wait for another
+		q.env.Tasks.Go(func(ctx context.Context) { q.release(ctx, g) })
 	}
 	return len(slots), failed
 }
