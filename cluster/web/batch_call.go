@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"runtime"
 	"runtime/debug"
 	"strconv"
 	"sync/atomic"
@@ -12,12 +13,16 @@ import (
 
 	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/writes/idempotency"
+	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/tree"
 )
 
 // resultDelay is how long a result may wait for the others of its batch. The calls that share a commit or a read
 // end at almost the same time, and a packet for each would cost what the batch has saved.
 const resultDelay = time.Millisecond
+
+// writeResultBytes fits the line for a write that has succeeded.
+const writeResultBytes = 72
 
 // resultsOpening is the first line of api.BatchResults.
 const resultsOpening, noResults = "{\"results\":[\n", resultsOpening + "]}\n"
@@ -32,6 +37,8 @@ type batch struct {
 	timeout time.Duration
 	// keyed is the batch's request if it has an idempotency key, or nil. Its context ends with the timeout, and is the parent of the calls' contexts.
 	keyed *http.Request
+	// gathering is set with keyed. Writes that end together let their callers share the next batch too.
+	gathering *outbox.Gathering
 	// ended has capacity for all calls. complete is closed when all are in it, which pending counts down to.
 	ended    chan *batchedCall
 	pending  atomic.Int32
@@ -81,23 +88,37 @@ func (b *batch) hasRead() bool {
 	}
 }
 
+// awaitOthers waits until all calls have ended, or for resultDelay. The process may have had no CPU for that long, so it
+// then yields for as long as calls end.
+func (b *batch) awaitOthers() {
+	delay := time.NewTimer(resultDelay)
+	defer delay.Stop()
+	select {
+	case <-b.complete:
+		return
+	case <-delay.C:
+	}
+	for before := int32(-1); b.pending.Load() != before; runtime.Gosched() {
+		before = b.pending.Load()
+	}
+}
+
 // sendResults writes api.BatchResults as the calls end. It waits for all calls, even if the client has gone.
 func (b *batch) sendResults(w http.ResponseWriter) {
 	control, calls := http.NewResponseController(w), cap(b.ended)
 	w.Header().Set("Content-Type", jsonType)
 	w.Header().Set("Cache-Control", "no-store, no-transform") // compressing middleware would buffer the results
 	w.Header().Set("X-Accel-Buffering", "no")
-	text := append(make([]byte, 0, bufferBytes/4), resultsOpening...)
+	size := bufferBytes / 4
+	if b.keyed != nil {
+		size = calls * writeResultBytes
+	}
+	text := append(make([]byte, 0, size), resultsOpening...)
 	for sent := 0; sent < calls; text = text[:0] {
 		first := sent == 0
 		sent++
 		text = (<-b.ended).appendResult(text, sent == calls)
-		delay := time.NewTimer(resultDelay)
-		select {
-		case <-b.complete:
-		case <-delay.C:
-		}
-		delay.Stop()
+		b.awaitOthers()
 		for len(b.ended) > 0 && len(text) < bufferBytes {
 			sent++
 			text = (<-b.ended).appendResult(text, sent == calls)
@@ -149,6 +170,9 @@ func (b *batchedCall) serve() {
 		if b.panicked != nil && b.panicked != http.ErrAbortHandler {
 			b.panicked = fmt.Sprintf("%v\n%s", b.panicked, debug.Stack())
 		}
+		if b.batch.gathering != nil {
+			b.batch.gathering.Leave()
+		}
 		b.batch.ended <- b
 		if b.batch.pending.Add(-1) == 0 {
 			close(b.batch.complete)
@@ -164,8 +188,11 @@ func (b *batchedCall) serve() {
 //
 //go:noinline
 func growStack(i int) byte {
-	var frame [10 << 10]byte
-	return frame[i]
+	if i < 0 { // the frame is needed, but clearing it is not
+		var frame [10 << 10]byte
+		return frame[-i]
+	}
+	return 0
 }
 
 // appendResult appends the line for the call's api.BatchResult. A call that has panicked has none.

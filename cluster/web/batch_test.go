@@ -147,6 +147,36 @@ func TestKeyOfABatchCoversEachWrite(t *testing.T) {
 	})
 }
 
+func TestWritesOfABatchReachTheLeaderTogether(t *testing.T) {
+	sent := make(chan time.Time, 3)
+	type batchKey struct{}
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		h := web.Handler(c.Node(c.Followers()[0]), web.Config{Batches: true, Authorize: func(r *http.Request) (web.Rights, error) {
+			return func(_ web.Right, path tree.Path) bool {
+				time.Sleep(time.Duration(len(r.URL.Path)) * 10 * time.Microsecond)
+				return !slices.Equal(path, tree.Path{"forbidden"})
+			}, nil
+		}})
+		calls := []api.BatchCall{batchCall("PUT /v1/state/a 1"), batchCall("PUT /v1/state/forbidden 1"), batchCall("DELETE /v1/state/missing"), batchCall("PUT /v1/state/abc 1")}
+		body, _ := json.Marshal(api.Batch{Calls: calls, IdempotencyKey: "key"})
+		ctx := context.WithValue(t.Context(), batchKey{}, true)
+		expectBatchStatuses(t, h, httptest.NewRequestWithContext(ctx, "POST", api.BatchRoute, strings.NewReader(string(body))), 200, 403, 404, 200)
+		if len(sent) != cap(sent) {
+			t.Fatalf("%d writes were submitted", len(sent))
+		}
+		times := []time.Time{<-sent, <-sent, <-sent}
+		if len(slices.CompactFunc(slices.Clone(times), time.Time.Equal)) > 1 {
+			t.Errorf("the writes were sent at %v", times)
+		}
+	}, func(cfg *cluster.Config) {
+		cfg.Trace = func(ctx context.Context, write cluster.WriteTrace) {
+			if ctx.Value(batchKey{}) != nil {
+				sent <- write.Sent
+			}
+		}
+	})
+}
+
 func TestRefusedRepetitionTakesAKeyOnlyIfItsCallerMayTransact(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		for user, mayTransact := range map[string]bool{"anna": true, "reader": false} {

@@ -22,7 +22,13 @@ func (o *Outbox) NewGroup() *Group { return &Group{outbox: o} }
 
 type groupKey struct{}
 
-// groupMember is the context value of a write that belongs to a group.
+// holder is the context value of a write that may be queued later, together with others.
+type holder interface {
+	// hold reports whether it has taken w, a write of o. The caller must hold o's mutex.
+	hold(o *Outbox, w *write) bool
+}
+
+// groupMember is the holder of a write that belongs to a group.
 type groupMember struct {
 	group *Group
 	added func()
@@ -34,9 +40,9 @@ func (g *Group) Join(ctx context.Context, added func()) context.Context {
 	return context.WithValue(ctx, groupKey{}, &groupMember{g, added})
 }
 
-// add reports whether w now waits in the group. The caller must hold the outbox's mutex.
-func (m *groupMember) add(w *write) bool {
-	if m == nil || m.group.sent {
+// hold implements holder.
+func (m *groupMember) hold(_ *Outbox, w *write) bool {
+	if m.group.sent {
 		return false
 	}
 	m.group.writes = append(m.group.writes, w)
@@ -62,14 +68,22 @@ func (g *Group) Send() {
 		common = max(common, w.lane)
 	}
 	for _, w := range g.writes {
+		w.lane = common
+	}
+	o.pushHeld(g.writes)
+	g.writes, g.sent = nil, true
+}
+
+// pushHeld queues the writes of a holder, or fails them. The caller must hold o.mu.
+func (o *Outbox) pushHeld(writes []*write) {
+	for _, w := range writes {
 		err := o.mu.err
-		if w.lane = common; err == nil {
+		if err == nil {
 			err = o.mu.queue.push(w)
 		}
 		if err != nil {
 			w.finish(fsm.Answer{}, err)
 		}
 	}
-	g.writes, g.sent = nil, true
 	lifecycle.Wake(o.queued)
 }

@@ -211,7 +211,7 @@ func (o *Outbox) await(ctx context.Context, w *write, trace *Trace) (fsm.Answer,
 }
 
 func (o *Outbox) enqueue(ctx context.Context, w *write) error {
-	member, _ := ctx.Value(groupKey{}).(*groupMember)
+	others, _ := ctx.Value(groupKey{}).(holder)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.mu.err != nil {
@@ -220,7 +220,7 @@ func (o *Outbox) enqueue(ctx context.Context, w *write) error {
 	if err := o.opt.CheckApply(); err != nil {
 		return fmt.Errorf("%w: %w", errs.ErrBusy, err)
 	}
-	if member.add(w) {
+	if others != nil && others.hold(o, w) {
 		o.mu.callers++
 		return nil
 	}
