@@ -38,7 +38,7 @@ func FromTrustedOrigin(r *http.Request) bool { return r.Context().Value(trustedO
 // hides a response without these headers from the page. Pass the same list as in [Config.CORSOrigins].
 func AllowOrigins(next http.Handler, origins []string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if marked := allowOrigin(origins, w.Header(), r); !isPreflight(r) || preflight(w, marked) != nil {
+		if marked := allowOrigin(origins, w, r); !isPreflight(r) || preflight(w, marked) != nil {
 			next.ServeHTTP(w, r)
 		}
 	})
@@ -49,10 +49,11 @@ func isPreflight(r *http.Request) bool {
 }
 
 // allowOrigin lets a page of one of the origins read the response to r, and returns r marked as trusted.
-func allowOrigin(origins []string, header http.Header, r *http.Request) *http.Request {
+func allowOrigin(origins []string, w http.ResponseWriter, r *http.Request) *http.Request {
 	if len(origins) == 0 {
 		return r
 	}
+	header := w.Header()
 	if !slices.Contains(header.Values("Vary"), "Origin") {
 		header.Add("Vary", "Origin")
 	}

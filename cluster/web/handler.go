@@ -246,7 +246,7 @@ func (h *handler) respond(w http.ResponseWriter, r *http.Request) {
 
 // serve handles a request. If it returns an error, no response has been sent.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
-	r = allowOrigin(h.cfg.CORSOrigins, w.Header(), r)
+	r = allowOrigin(h.cfg.CORSOrigins, w, r)
 	if isPreflight(r) {
 		if err = preflight(w, r); err != nil {
 			h.gate.RecordFailure(r, "(preflight)", StatusOf(err), err)
@@ -257,7 +257,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if err != nil {
 		return err
 	}
-	endpoint, err := resource.endpoint(w.Header(), r.Method)
+	endpoint, err := resource.endpoint(w, r.Method)
 	if err != nil {
 		return err
 	}

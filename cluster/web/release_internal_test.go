@@ -2,7 +2,6 @@ package web
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -14,7 +13,7 @@ func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {
 	names := []string{"event " + api.EventSynced, "event " + api.EventProgress, "event " + api.EventError}
 	for path, methods := range routes() {
 		for _, method := range methods.methods() {
-			endpoint, err := methods.endpoint(http.Header{}, method)
+			endpoint, err := methods.endpoint(discardedResponse{}, method)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -118,14 +118,14 @@ func locate(escaped string) (resource, tree.Path, error) {
 }
 
 // endpoint returns the endpoint for method. If there is none, it sets the Allow header and fails.
-func (r resource) endpoint(header http.Header, method string) (endpoint, error) {
+func (r resource) endpoint(w http.ResponseWriter, method string) (endpoint, error) {
 	found, ok := r[method]
 	if method == http.MethodHead {
 		found, ok = r[http.MethodGet]
 	}
 	if !ok {
 		allowed := strings.Join(r.methods(), ", ")
-		header.Set("Allow", allowed)
+		w.Header().Set("Allow", allowed)
 		return endpoint{}, fmt.Errorf("%w: %.40q (allowed: %s)", errMethod, method, allowed)
 	}
 	return found, nil

@@ -42,16 +42,19 @@ func get(path string, options []Option) request {
 	return request{method: http.MethodGet, path: path}.with(options)
 }
 
+// putQuery and setQuery are shared, which is safe because request.set makes a copy.
+var putQuery, setQuery = url.Values{"merge": {"false"}}, url.Values{"merge": {"true"}}
+
 // Put creates the item at path or overwrites it, removing keys that value omits. An
 // overwritten item keeps its TTL and its owners. It returns the revision after the write.
 func (c *Client) Put(ctx context.Context, path tree.Path, value any, options ...Option) (revision uint64, err error) {
-	return c.store(ctx, request{caller: "Put", method: http.MethodPut, query: url.Values{"merge": {"false"}}}, path, value, options)
+	return c.store(ctx, request{caller: "Put", method: http.MethodPut, query: putQuery}, path, value, options)
 }
 
 // Set merges value into the item at path, creating it if needed. Keys that value omits
 // keep their values. Like all writes, it returns the revision after the write.
 func (c *Client) Set(ctx context.Context, path tree.Path, value any, options ...Option) (revision uint64, err error) {
-	return c.store(ctx, request{caller: "Set", method: http.MethodPut, query: url.Values{"merge": {"true"}}}, path, value, options)
+	return c.store(ctx, request{caller: "Set", method: http.MethodPut, query: setQuery}, path, value, options)
 }
 
 // Insert creates the item at path. It returns [ErrExists] if the path exists.
