@@ -76,9 +76,10 @@ func (t *Task) Token() uint64 { return t.lease.token }
 // Afterwards, a write with the condition fails with [ErrLost]; see [Held.Condition].
 func (t *Task) Condition() cluster.Condition { return t.lease.held() }
 
-// Context returns a context that is canceled before another worker can take the
-// task: by [Task.Ack], [Task.Nack] or [Task.Fail], or with the cause [ErrLost] once four fifths
-// of the TTL have passed since the task was taken or last extended.
+// Context returns a context that is canceled by [Task.Ack], [Task.Nack] or [Task.Fail], or with
+// the cause [ErrLost] once four fifths of the TTL have passed since the task was taken or last
+// extended. It therefore ends before the lease expires. If someone deletes the task's claim,
+// another worker can take the task earlier, so guard writes with [Task.Condition].
 func (t *Task) Context() context.Context { return heldContext{t.lease.ctx, t.lease} }
 
 // Extend restarts the task's TTL. It blocks until the write is committed or ctx is
