@@ -104,6 +104,35 @@ func TestKeyRunsReplayDeterministically(t *testing.T) {
 	}
 }
 
+// One group has split keys, inline keys and runs at once, and the raises are in the middle of entries.
+func TestKeyRunsFollowTheKeysOfEarlierLevels(t *testing.T) {
+	for seed := range uint64(tier.Pick(4, 40)) {
+		commands := newKeyedPlan(t, seed, 400).commands
+		commands = slices.Insert(commands, 30, EncodeRaise(keyRunLevel-1))
+		commands = slices.Insert(commands, 54, EncodeRaise(keyRunLevel))
+		logs := []*raft.Log{commandLog(1, EncodeRaise(inlineKeyLevel-1)), commandLog(2, commands[0])}
+		for some := range slices.Chunk(commands[1:], 12) {
+			logs = append(logs, commandLog(uint64(len(logs)+1), some...))
+		}
+		var restarted outcome
+		m, hadRuns := New(nil), false
+		for i := range logs {
+			step := replay(t, m, logs[i:i+1], 0)
+			restarted = outcome{responses: append(restarted.responses, step.responses...), snapshot: step.snapshot}
+			m = restored(t, step.snapshot)
+			_, shared := m.State().Lives.Get(atShared)
+			if shared && m.State().Level < keyRunLevel {
+				t.Fatalf("seed %d: a run at level %d", seed, m.State().Level)
+			}
+			hadRuns = hadRuns || shared
+		}
+		restarted.mustEqual(t, replay(t, New(nil), logs, 0), fmt.Sprintf("seed %d with a snapshot after each entry", seed))
+		if seed == 0 && !hadRuns { // it has one caller
+			t.Error("there was no run")
+		}
+	}
+}
+
 // Snapshots contain the runs verbatim, so where they end is part of the format.
 func TestKeyRunLayout(t *testing.T) {
 	for _, c := range []struct {
