@@ -15,12 +15,12 @@ import (
 
 // ServeTurnAhead is like ServeTurn, but also responds when the sender waits only for one turn in progress that has all
 // its keys. The response then has the leader's revision plus 1, and otherwise 0.
-func (a *Arbiter) ServeTurnAhead(ctx context.Context, _ string, body []byte) ([]byte, error) {
+func (a *Arbiter) ServeTurnAhead(ctx context.Context, from string, body []byte) ([]byte, error) {
 	names, keys, err := decodeKeys(body)
 	if err != nil {
 		return nil, err
 	}
-	t, err := a.add(names)
+	t, err := a.add(names, from)
 	if err != nil {
 		return nil, err
 	}
@@ -49,6 +49,7 @@ func (a *Arbiter) ServeTurnAhead(ctx context.Context, _ string, body []byte) ([]
 }
 
 // nextInLine returns the grant of the ticket that directly precedes t in all its queues, or nil if there is none.
+// It is also nil after the follower's own turn, which is about to end.
 func (a *Arbiter) nextInLine(t *ticket) <-chan struct{} {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -61,7 +62,7 @@ func (a *Arbiter) nextInLine(t *ticket) <-chan struct{} {
 		}
 		previous = queue[at-1]
 	}
-	if previous == nil {
+	if previous == nil || !t.waited {
 		return nil
 	}
 	return previous.granted

@@ -46,3 +46,17 @@ func TestTurnThatChangesNothingPassesToTheNextInLine(t *testing.T) {
 		}
 	})
 }
+
+func TestFollowerStopsTakingTurnsWhenItIsAlone(t *testing.T) {
+	inRegion(t, func(t *testing.T, c *clustertest.Cluster, nodes []*cluster.Node) {
+		const roundTrip, rounds = 2 * ms, 50
+		c.SetLatency(roundTrip, 0)
+		loop(2, 20*ms, func(i int) { must(t, nodes[i], add(hot)) })
+		alone := func(int) { must(t, nodes[1], add(hot)) }
+		loop(1, 400*ms, alone)
+		counts, _ := loop(1, rounds*roundTrip, alone)
+		if counts[0] < rounds*8/10 {
+			t.Errorf("the follower made %d updates in %d round trips", counts[0], rounds)
+		}
+	})
+}

@@ -35,10 +35,13 @@ type Arbiter struct {
 type ticket struct {
 	id    uint64
 	names []string
+	// follower is the sender if it has asked ahead of time, and otherwise empty. Other requests can be those of its mirrors.
+	follower string
 	// ahead counts the queues in which the ticket is not first. granted is closed when it reaches 0.
 	ahead   int
 	granted chan struct{}
-	// waited reports that the ticket was not granted at once.
+	// waited reports that the ticket has competed with an earlier one. A follower's own do not count: it asks again before
+	// the leader has applied its previous turn, so its keys would stay contended for good.
 	waited bool
 	// removed is done once the ticket has left its queues.
 	removed     context.Context
@@ -56,7 +59,7 @@ func (a *Arbiter) ServeTurn(ctx context.Context, _ string, body []byte) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	t, err := a.add(names)
+	t, err := a.add(names, "")
 	if err != nil {
 		return nil, err
 	}
@@ -99,22 +102,24 @@ func (a *Arbiter) ServeEnd(ctx context.Context, from string, body []byte) ([]byt
 	return nil, nil
 }
 
-func (a *Arbiter) add(names []string) (*ticket, error) {
+func (a *Arbiter) add(names []string, follower string) (*ticket, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.tickets) >= maxTickets {
 		return nil, fmt.Errorf("%w: %d requests are waiting for a turn", errs.ErrBusy, maxTickets)
 	}
 	a.lastID++
-	t := &ticket{id: a.lastID, names: names, granted: make(chan struct{})}
+	t := &ticket{id: a.lastID, names: names, follower: follower, granted: make(chan struct{})}
+	competes := func(other *ticket) bool { return follower == "" || other.follower != follower }
 	t.removed, t.markRemoved = context.WithCancel(context.Background())
 	for _, name := range names {
 		if len(a.queues[name]) > 0 {
 			t.ahead++
 		}
+		t.waited = t.waited || slices.ContainsFunc(a.queues[name], competes)
 		a.queues[name] = append(a.queues[name], t)
 	}
-	if t.waited = t.ahead > 0; !t.waited {
+	if t.ahead == 0 {
 		close(t.granted)
 	}
 	a.tickets[t.id] = t
