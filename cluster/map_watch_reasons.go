@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"math/bits"
 	"slices"
 
@@ -10,8 +9,8 @@ import (
 )
 
 // ownReasons returns the reasons of e without those that only the changes of other items have. The watch of the subtree
-// adds up the reasons of all its changes, so the history has to tell them apart if an event has several.
-func (w *entryIteration) ownReasons(ctx context.Context, e Event) Reasons {
+// adds up the reasons of all its changes, so the recent changes have to tell them apart if an event has several.
+func (w *entryIteration) ownReasons(e Event) Reasons {
 	if bits.OnesCount8(uint8(e.Reasons)) <= 1 || e.quietUntil+1 >= e.Revision {
 		return e.Reasons
 	}
@@ -25,15 +24,16 @@ func (w *entryIteration) ownReasons(ctx context.Context, e Event) Reasons {
 			return affected
 		})
 	}
-	ctx, session := w.node.history.Begin(ctx)
-	defer session.End()
 	own := reasonsOf(e.Expelled).With(fsm.ReasonRestore)
-	// After an error, the event has the reasons that are known to be its own.
-	_, _ = session.Any(ctx, e.quietUntil, e.Revision, paths, func(change fsm.Change) bool {
-		if change.Reasons&^own != 0 && (len(change.Writes) == 0 || slices.ContainsFunc(change.Writes, affects)) {
+	// The stored history can be on another node, and a consumer that lags must not also wait for that.
+	known := w.node.history.VisitRecent(e.quietUntil, e.Revision, paths, func(change *fsm.Change) bool {
+		if change.Reasons&^own != 0 && slices.ContainsFunc(change.Writes, affects) {
 			own |= change.Reasons
 		}
-		return e.Reasons&^own == 0
+		return e.Reasons&^own != 0
 	})
+	if !known {
+		return e.Reasons
+	}
 	return e.Reasons & own
 }

@@ -41,3 +41,22 @@ func (s *Session) Any(ctx context.Context, after, revision uint64, scope Scope, 
 	}
 	return false, nil
 }
+
+// VisitRecent calls visit with the changes from after+1 to revision that write within scope, until that returns false. It
+// reads only memory and never waits. If the changes there do not reach back to after, it visits none and reports false.
+func (r *Reader) VisitRecent(after, revision uint64, scope Scope, visit func(*fsm.Change) bool) (known bool) {
+	if after < r.Applied.OldestTree().Revision() { // Since would suspend the release of changes
+		return false
+	}
+	_, recent, known := r.Applied.Since(after)
+	scope = scope.normal()
+	within := func(w tree.Write) bool { return scope.overlaps(w.Path) }
+	for _, segment := range recent {
+		for change := range segment.Changes() {
+			if change.Revision > revision || change.Revision > after && slices.ContainsFunc(change.Writes, within) && !visit(change) {
+				return true
+			}
+		}
+	}
+	return known
+}

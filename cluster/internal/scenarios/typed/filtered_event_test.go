@@ -5,10 +5,12 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/tree"
@@ -198,4 +200,36 @@ func TestAFilteredEventHasOnlyTheReasonsOfItsOwnEntries(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestALaggingFilteredWatchDoesNotWaitForTheHistory(t *testing.T) {
+	type job struct {
+		Tenant string `json:"tenant"`
+	}
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, mirror, root := c.Node("a"), c.AddMirror(), tree.Path{"jobs"}
+		ctx := testcluster.Within(t, 10*time.Minute)
+		next, stop := iter.Pull2(cluster.NewMap[job](c.Node(mirror), root).WatchWhere(ctx, tree.Field("tenant").Equals("mine")))
+		defer stop()
+		next()
+		scenarios.MustApply(t, node, cluster.Put(root.Child("a"), job{"mine"}))
+		scenarios.MustApply(t, node, cluster.Put(root.Child("b"), job{"mine"}), cluster.Put(root.Child("c"), job{"mine"}))
+		var writers sync.WaitGroup
+		for writer := range 100 {
+			writers.Go(func() {
+				for i := range 120 { // more changes than a node keeps in memory
+					scenarios.Must(node.Put(ctx, tree.Path{"other", fmt.Sprint(writer)}, i))
+				}
+			})
+		}
+		writers.Wait()
+		c.Converged()
+		c.Partition(mirror)
+		defer c.Heal()
+		began := time.Now()
+		event, err, _ := next()
+		if err != nil || time.Since(began) > time.Second || len(event.Changes) != 3 || event.Reasons.String() != "write, transaction" {
+			t.Errorf("got %d changes, the reasons %q and the error %v after %v", len(event.Changes), event.Reasons, err, time.Since(began))
+		}
+	})
 }
