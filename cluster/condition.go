@@ -93,6 +93,10 @@ func Held(path tree.Path, token uint64) Condition {
 // Every member evaluates the query when it applies the write. The conditions of one
 // write may visit at most [fsm.MaxQueryWork] items in total; beyond that the write
 // fails with [ErrTooLarge].
+//
+// The members know no Go types. With a query from [Map.Query] or [Group.Query], the write therefore fails with [ErrInvalid]
+// if an entry stores a field of the filter or order under a key in another case; see [Map.Migrate]. A [Transaction] with Else
+// misses the first such key until this node has applied it, and so does any write until the last member has been upgraded from v0.11.0.
 func Matches(query tree.Query, result any) Condition {
 	converted, err := tree.ValueOf(result)
 	return Condition{condition: fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(converted, true)}, err: err}

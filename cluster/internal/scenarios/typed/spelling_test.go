@@ -3,6 +3,7 @@ package typed
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -11,8 +12,10 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/tree"
@@ -249,4 +252,39 @@ func TestTransactionDetectsTheFirstKeyInAnotherCase(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestMatchesDoesNotOverlookAKeyInAnotherCase(t *testing.T) {
+	const unblocked = `{"a":{"blocked":false}}`
+	for name, c := range map[string]struct {
+		// unseen is written while the node of the condition is behind.
+		stored, unseen string
+		want           error
+	}{
+		"a stored key":            {`{"b":{"Blocked":true}}`, ``, cluster.ErrInvalid},
+		"a concurrent key":        {unblocked, `{"b":{"Blocked":true}}`, cluster.ErrInvalid},
+		"a concurrent map":        {``, `{"b":{"Blocked":true}}`, cluster.ErrInvalid},
+		"a concurrent match":      {unblocked, `{"b":{"blocked":true}}`, cluster.ErrConflict},
+		"another field":           {unblocked, `{"b":{"UserID":1}}`, nil},
+		"a new map without match": {``, unblocked, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 3, func(t *testing.T, nodes *clustertest.Cluster) {
+				ctx, root, follower := t.Context(), tree.Path{"records"}, nodes.Followers()[0]
+				node := nodes.Node(follower)
+				if c.stored != "" {
+					scenarios.Must(node.Put(ctx, root, json.RawMessage(c.stored)))
+				}
+				if c.unseen != "" {
+					nodes.Lag(follower, 100*time.Millisecond)
+					scenarios.Must(nodes.Node(nodes.Leader()).Set(ctx, root, json.RawMessage(c.unseen)))
+				}
+				blocked := scenarios.Must(cluster.NewMap[retagged](node, root).Query(tree.Field("blocked").Equals(true)))
+				_, err := node.Put(ctx, tree.Path{"open"}, true, cluster.Matches(blocked, map[string]retagged{}))
+				if !errors.Is(err, c.want) {
+					t.Errorf("got %v, want %v", err, c.want)
+				}
+			})
+		})
+	}
 }

@@ -42,7 +42,7 @@ type Prepared struct {
 // Plain reports that the command needs no preparation at the given feature level.
 func (w *Write) Plain(level fsm.Level) bool {
 	return len(w.Declarations) == 0 && len(w.Groups) == 0 && (level >= fsm.KeepLevel || w.Command.Level() <= max(level, fsm.MinLevel)) &&
-		!persists(w.Command.Operations) && !persists(w.Command.Else)
+		!persists(w.Command.Operations) && !persists(w.Command.Else) && !readsAnyCase(w.Command.Conditions)
 }
 
 // Validate checks the command as the caller wrote it, so that an error names the caller's operation and position.
@@ -68,8 +68,12 @@ func (w *Write) withoutSkipped(state *fsm.State, operations []fsm.Operation, inE
 	return operations
 }
 
-// For returns the command to send in the given state. The error is that of a declaration.
+// For returns the command to send in the given state. The error is that of a declaration or a typed query.
 func (w *Write) For(state *fsm.State) (Prepared, error) {
+	spelling, err := spellingGuards(state, &w.Command)
+	if err != nil {
+		return Prepared{}, err
+	}
 	p := pass{groups: w.Groups, pending: w.Declarations, noAdoption: w.NoAdoption, state: state}
 	then, err := p.rewrite(w.Command.Operations, false)
 	if err != nil {
@@ -82,6 +86,7 @@ func (w *Write) For(state *fsm.State) (Prepared, error) {
 		then, otherwise = l.branch(then), l.branch(otherwise)
 		command.Conditions = append(slices.Clip(command.Conditions), l.guards...)
 	}
+	command.Conditions = append(slices.Clip(command.Conditions), spelling...)
 	command.Operations, command.Else = then.operations, otherwise.operations
 	guards := len(command.Conditions) - len(w.Command.Conditions)
 	return Prepared{Command: command, Adopts: p.adopts, then: then.origins, otherwise: otherwise.origins, guards: guards}, err
