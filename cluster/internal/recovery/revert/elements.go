@@ -49,5 +49,17 @@ func displaces(before, after tree.Item, index string, occupied bool) bool {
 	case existed && !exists && occupied && after.Kind() != tree.Object: // an append has reused the index, which it cannot do with a gap
 		return true
 	}
-	return tree.ElementsMoved(before, after)
+	return tree.ElementsMoved(before, after) || existed && exists && exchanged(before, after, was, is)
+}
+
+// exchanged reports whether a change of an array has put was at another index, or taken is from one. That shows a move
+// beside an edit, which tree.ElementsMoved can miss.
+func exchanged(before, after, was, is tree.Item) bool {
+	for key, old := range before.Children() {
+		next, _ := after.Child(key)
+		if (tree.HaveEqualValues(next, was) || tree.HaveEqualValues(old, is)) && !tree.HaveEqualValues(old, next) {
+			return true
+		}
+	}
+	return false
 }

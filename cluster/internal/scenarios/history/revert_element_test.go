@@ -27,17 +27,20 @@ func TestRevertDoesNotTakeOneElementForAnother(t *testing.T) {
 			// want is empty for a refusal.
 			want string
 		}{
-			"shifted":              {[]cluster.Op{cluster.RemoveAt(list, 0)}, tree.Path{"1"}, ""},
-			"shifted off the end":  {[]cluster.Op{cluster.RemoveAt(list, 0)}, tree.Path{"2"}, ""},
-			"a field of it":        {[]cluster.Op{cluster.RemoveAt(list, 0), add}, tree.Path{"2", "n"}, ""},
-			"shifted and edited":   {[]cluster.Op{cluster.RemoveAt(list, 1), add, put(`9`, "1", "n")}, tree.Path{"2"}, ""},
-			"reordered":            {[]cluster.Op{put(`[{"n":3},{"n":2},{"n":1}]`)}, tree.Path{"2"}, ""},
-			"its index was reused": {[]cluster.Op{cluster.RemoveAt(list, 2), add}, tree.Path{"2"}, ""},
-			"edited":               {[]cluster.Op{put(`9`, "2", "n"), add}, tree.Path{"2"}, `[{"n":1},{"n":2},{"n":3},{"n":4}]`},
-			"before a shift":       {[]cluster.Op{put(`9`, "0", "n"), cluster.RemoveAt(list, 1)}, tree.Path{"0"}, `[{"n":1},{"n":3}]`},
-			"removed at the end":   {[]cluster.Op{cluster.RemoveAt(list, 2)}, tree.Path{"2"}, stored},
-			"a refilled gap":       {[]cluster.Op{cluster.Delete(list.Child("1")), put(`9`, "1")}, tree.Path{"1"}, stored},
-			"the whole array":      {[]cluster.Op{cluster.RemoveAt(list, 0)}, nil, stored},
+			"shifted":                {[]cluster.Op{cluster.RemoveAt(list, 0)}, tree.Path{"1"}, ""},
+			"shifted off the end":    {[]cluster.Op{cluster.RemoveAt(list, 0)}, tree.Path{"2"}, ""},
+			"a field of it":          {[]cluster.Op{cluster.RemoveAt(list, 0), add}, tree.Path{"2", "n"}, ""},
+			"shifted and edited":     {[]cluster.Op{cluster.RemoveAt(list, 1), add, put(`9`, "1", "n")}, tree.Path{"2"}, ""},
+			"reordered":              {[]cluster.Op{put(`[{"n":3},{"n":2},{"n":1}]`)}, tree.Path{"2"}, ""},
+			"swapped beside an edit": {[]cluster.Op{put(`[{"n":9},{"n":3},{"n":2}]`)}, tree.Path{"1"}, ""},
+			"shifted beside an edit": {[]cluster.Op{put(`[{"n":9},{"n":3},{"n":4}]`)}, tree.Path{"1"}, ""},
+			"edited beside a swap":   {[]cluster.Op{put(`[{"n":9},{"n":3},{"n":2}]`)}, tree.Path{"0"}, `[{"n":1},{"n":3},{"n":2}]`},
+			"its index was reused":   {[]cluster.Op{cluster.RemoveAt(list, 2), add}, tree.Path{"2"}, ""},
+			"edited":                 {[]cluster.Op{put(`9`, "2", "n"), add}, tree.Path{"2"}, `[{"n":1},{"n":2},{"n":3},{"n":4}]`},
+			"before a shift":         {[]cluster.Op{put(`9`, "0", "n"), cluster.RemoveAt(list, 1)}, tree.Path{"0"}, `[{"n":1},{"n":3}]`},
+			"removed at the end":     {[]cluster.Op{cluster.RemoveAt(list, 2)}, tree.Path{"2"}, stored},
+			"a refilled gap":         {[]cluster.Op{cluster.Delete(list.Child("1")), put(`9`, "1")}, tree.Path{"1"}, stored},
+			"the whole array":        {[]cluster.Op{cluster.RemoveAt(list, 0)}, nil, stored},
 		} {
 			past := scenarios.Must(node.Apply(ctx, cluster.Delete(list), put(stored))).Revision
 			for _, op := range test.writes {
