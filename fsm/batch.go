@@ -19,8 +19,6 @@ type batch struct {
 	draft    *Draft
 	sessions *sessionTable
 	decoder  commandDecoder
-	// newKeys has the idempotency keys of the current entry that are not stored yet.
-	newKeys keyRun
 	// term is that of the current entry.
 	term uint64
 	// onConflict is nil unless Machine.OnFailedCondition has set it.
@@ -113,7 +111,6 @@ func (b *batch) commands(log *raft.Log) ([]Answer, error) {
 		b.draft.author = entry.nextAuthor()
 		answers[i] = b.command(data, log.Index)
 	}
-	b.endKeyRun()
 	return answers, nil
 }
 
@@ -142,9 +139,6 @@ func (b *batch) command(data []byte, index uint64) Answer {
 	}
 	if b.state.Level < KnownLevel && command.Level() > b.state.Level {
 		return b.answer(Answer{Code: CodeInvalid}) // as a release without that level would
-	}
-	if command.Kind != KindApply {
-		b.endKeyRun()
 	}
 	b.draft.edit.OmitLargeWrites(b.state.Level >= OutlineLevel)
 	b.draft.automatic = command.Kind == KindTick || command.Kind == KindRefresh || command.Kind == KindLeave

@@ -18,8 +18,6 @@ func indexStoredKeys(lives *tree.Tree, level Level) (*keyIndex, error) {
 	if exists && all.Len() == 0 {
 		return nil, fmt.Errorf("%w: the list of groups is empty", tree.ErrCorrupt)
 	}
-	shared, hasShared := lives.Get(atShared)
-	withRuns := 0
 	for name, stored := range all.Children() {
 		group, known := parseKeyGroup(name)
 		if !known {
@@ -30,17 +28,6 @@ func indexStoredKeys(lives *tree.Tree, level Level) (*keyIndex, error) {
 			return nil, fmt.Errorf("group %s: %w", name, err)
 		}
 		index.groups[group].numbers = numbers
-		order, _ := stored.Child(keyOrder)
-		ids, _ := stored.Child(keyIDs)
-		count, _ := shared.Child(name)
-		inRuns := len(numbers) + ids.Len() - order.Len()
-		if count.Value().Int() != int64(inRuns) {
-			return nil, fmt.Errorf("%w: group %s has %d shared keys, and another count", tree.ErrCorrupt, name, inRuns)
-		}
-		withRuns += min(inRuns, 1)
-	}
-	if shared.Len() != withRuns || hasShared && withRuns == 0 {
-		return nil, fmt.Errorf("%w: %d counts of shared keys for %d groups with runs", tree.ErrCorrupt, shared.Len(), withRuns)
 	}
 	err := index.displaced.load(lives, level)
 	if err != nil {
@@ -93,27 +80,20 @@ func checkKeyGroup(group tree.Item, revision uint64, level Level) (map[keyID]uin
 		if n == 0 || n > revision || strconv.FormatUint(n, 10) != name {
 			return nil, fmt.Errorf("%w: %q is not a revision from 1 to %d", tree.ErrCorrupt, name, revision)
 		}
-		keys, isInline := inlineKeys(entry.Value().Bytes()), entry.Value().Kind() == tree.Bytes
-		if !isInline {
-			keys = joinSplitKey(entry.Value(), ids)
+		id, record, ok := resolveKeyEntry(entry.Value(), ids)
+		if !ok || record.inline && level < inlineKeyLevel {
+			return nil, fmt.Errorf("%w: entry %d is not a key of feature level %d", tree.ErrCorrupt, n, level)
 		}
-		size, count := 0, 0
-		for id, record := range keys.all {
-			size, count = size+len(id)+len(record), count+1
-			switch {
-			case inline[id] != 0 || split[id]:
-				return nil, fmt.Errorf("%w: entry %d repeats the ID %x", tree.ErrCorrupt, n, id)
-			case isInline:
-				inline[id] = n
-			default:
-				split[id] = true
-			}
+		if _, err := record.decode(); err != nil {
+			return nil, fmt.Errorf("%w: entry %d has a malformed result: %v", tree.ErrCorrupt, n, err)
 		}
 		switch {
-		case size != len(keys):
-			return nil, fmt.Errorf("%w: entry %d has a malformed result", tree.ErrCorrupt, n)
-		case count == 0, isInline && level < inlineKeyLevel, count > 1 && (!isInline || level < keyRunLevel):
-			return nil, fmt.Errorf("%w: entry %d is not a key of feature level %d", tree.ErrCorrupt, n, level)
+		case inline[id] != 0 || split[id]:
+			return nil, fmt.Errorf("%w: entry %d repeats the ID %x", tree.ErrCorrupt, n, id)
+		case record.inline:
+			inline[id] = n
+		default:
+			split[id] = true
 		}
 	}
 	items := 1 + order.Len()
@@ -126,12 +106,15 @@ func checkKeyGroup(group tree.Item, revision uint64, level Level) (map[keyID]uin
 	return inline, nil
 }
 
-// joinSplitKey returns the inline form of the split key that an entry of "order" names, or nil if there is none.
-func joinSplitKey(entry tree.Value, ids tree.Item) inlineKeys {
-	id, err := hex.DecodeString(entry.Str())
-	rest, found := ids.Child(entry.Str())
-	if err != nil || len(id) != len(keyID{}) || hex.EncodeToString(id) != entry.Str() || !found {
-		return nil
+// resolveKeyEntry returns the ID and the record of an entry of "order", and reports whether it has both.
+func resolveKeyEntry(entry tree.Value, ids tree.Item) (keyID, keyRecord, bool) {
+	if id, inline := inlineID(entry); inline {
+		return id, keyRecord{value: entry, inline: true}, true
 	}
-	return append(id, rest.Value().Bytes()...)
+	id, err := hex.DecodeString(entry.Str())
+	if err != nil || len(id) != len(keyID{}) || hex.EncodeToString(id) != entry.Str() {
+		return keyID{}, keyRecord{}, false
+	}
+	rest, found := ids.Child(entry.Str())
+	return keyID(id), keyRecord{value: rest.Value()}, found
 }

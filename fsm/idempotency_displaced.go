@@ -89,16 +89,9 @@ func (l lifetimeIndex) closedChunk() uint64 {
 	return uint64(closed.Value().Int())
 }
 
-// keepHashes stores the hashes of displaced keys, and drops old hashes to make room. If the capacity was lowered, the
+// keepHash stores the hash of a displaced key, and drops old hashes to make room. If the capacity was lowered, the
 // excess is dropped over many commands.
-func (l lifetimeIndex) keepHashes(ids []keyID, capacity uint64) {
-	for len(ids) > 0 {
-		ids = l.fillChunk(ids, capacity)
-	}
-}
-
-// fillChunk is keepHashes for as many IDs as fit in one chunk. It returns the others.
-func (l lifetimeIndex) fillChunk(ids []keyID, capacity uint64) []keyID {
+func (l lifetimeIndex) keepHash(id keyID, capacity uint64) {
 	chunks, _ := l.edit.Get(atDisplaced)
 	first, number := chunkRange(chunks)
 	name := strconv.FormatUint(number, 10)
@@ -114,13 +107,9 @@ func (l lifetimeIndex) fillChunk(ids []keyID, capacity uint64) []keyID {
 		content, number = buffer[:0], max(number, closed)+1
 		name = strconv.FormatUint(number, 10)
 	}
-	for ; len(ids) > 0 && len(content) < len(buffer); ids = ids[1:] {
-		hash := hashOfKey(ids[0])
-		content = binary.BigEndian.AppendUint64(content, uint64(hash))
-		l.keys.displacedKeys().add(hash, number)
-	}
-	l.set(tree.Path{atDisplaced[0], atDisplaced[1], name}, tree.BytesValue(content))
-	return ids
+	hash := hashOfKey(id)
+	l.set(tree.Path{atDisplaced[0], atDisplaced[1], name}, tree.BytesValue(binary.BigEndian.AppendUint64(content, uint64(hash))))
+	l.keys.displacedKeys().add(hash, number)
 }
 
 // dropChunksUpTo drops the chunks whose C is at most last.

@@ -116,7 +116,7 @@ func (w *keyedWriter) fillHashes(capacity uint64, n int) {
 	d := s.draft()
 	d.lifetimes.keys = s.keys
 	for i := range n {
-		d.lifetimes.keepHashes([]keyID{numberedID(i)}, capacity)
+		d.lifetimes.keepHash(numberedID(i), capacity)
 		d.lifetimes.edit.Commit()
 	}
 	w.store(s.with(d))

@@ -10,7 +10,7 @@ import (
 // The idempotency keys are this branch of the lifetime index, where N is the revision of the index that stored a key:
 //
 //	keys.of.GROUP.order.N   an inline key: Key.ID, Key.Request and the encoded Answer, as bytes;
-//	                        or a run of inline keys; or a split key: its ID, as hexadecimal text
+//	                        or a split key: its ID, as hexadecimal text
 //	keys.of.GROUP.ids.ID    the rest of a split key: Key.Request and the encoded Answer
 //	keys.forgotten          the highest revision of a command whose key is not known
 //	keys.aged               {"last", "due"}: the keys up to N = last expire at the time due
@@ -19,7 +19,7 @@ import (
 // copies its own pages of "ids". Inline keys are added at one end of "order" and removed at the other, so the
 // commands of a batch share the pages that they copy. A keyIndex finds them by ID.
 //
-// idempotency_run.go and idempotency_displaced.go describe the rest of the branch.
+// idempotency_displaced.go describes the rest of the branch.
 //
 // Raising the level converts nothing: a split key keeps its place in "order" until it is discarded.
 const indexKeys, keyIDs, keyOrder = "keys", "ids", "order"
@@ -51,8 +51,12 @@ func parseKeyGroup(name string) (keyGroup, bool) {
 	return keyGroup(g), err == nil && g < keyCallers && keyGroupNames[g] == name
 }
 
-// keyRecord is a key's Key.Request and encoded Answer.
-type keyRecord []byte
+// keyRecord is the value that holds a key's Answer.
+type keyRecord struct {
+	value tree.Value
+	// inline reports that the value begins with the key's ID.
+	inline bool
+}
 
 // storedKey is a decoded keyRecord.
 type storedKey struct {
@@ -62,10 +66,19 @@ type storedKey struct {
 
 // decode decodes r. The error wraps tree.ErrCorrupt.
 func (r keyRecord) decode() (stored storedKey, err error) {
-	d := decoder{rest: r}
+	d := decoder{rest: r.value.Bytes()}
+	if r.inline {
+		d.bytes(uint64(len(keyID{})))
+	}
 	copy(stored.request[:], d.bytes(uint64(len(stored.request))))
 	stored.answer = decodeAnswer(&d)
 	return stored, d.end()
+}
+
+// inlineID returns the ID in an entry of "order", and reports whether the entry is an inline key.
+func inlineID(entry tree.Value) (id keyID, inline bool) {
+	n, _ := entry.Reader().Read(id[:]) // a value of another kind has no bytes
+	return id, n == len(id)
 }
 
 // keyNumber returns the N of an entry of "order".
@@ -81,77 +94,73 @@ func findKey(all tree.Item, index *keyIndex, key Key) (keyRecord, bool) {
 	ids, split := group.Child(keyIDs)
 	if split {
 		if rest, found := ids.Child(hex.EncodeToString(key.ID[:])); found {
-			return rest.Value().Bytes(), true
+			return keyRecord{value: rest.Value()}, true
 		}
 	}
 	if order.Len() == ids.Len() {
-		return nil, false // the group has no inline keys
+		return keyRecord{}, false // the group has no inline keys
 	}
-	return index.find(order, key.group(), key.ID)
+	entry, found := index.find(order, key.group(), key.ID)
+	return keyRecord{value: entry, inline: true}, found
 }
 
-// storeKeys stores a run, and discards old keys to make room. If the
+// storeKey stores the answer to the first command with key, and discards old keys to make room. If the
 // capacity was lowered, the excess is discarded over many commands.
-func (l lifetimeIndex) storeKeys(run keyRun, level Level) {
+func (l lifetimeIndex) storeKey(key Key, answer Answer, level Level) {
 	before, _ := l.measureKeys()
-	group, n := keyGroupNames[run.group], l.edit.Revision()+1
+	group, n := keyGroupNames[key.group()], l.edit.Revision()+1
 	entry := tree.Path{atKeys[0], atKeys[1], group, keyOrder, strconv.FormatUint(n, 10)}
+	var buffer [96]byte // enough for most answers
+	record := appendAnswer(append(append(buffer[:0], key.ID[:]...), key.Request[:]...), answer)
 	if l.inlineKeys {
-		l.set(entry, tree.BytesValue(run.keys))
-		l.countShared(group, run.count-1)
-		l.keys.add(run.group, run.keys, n)
+		l.set(entry, tree.BytesValue(record))
+		l.keys.add(key.group(), key.ID, n)
 	} else {
-		id := hex.EncodeToString(run.keys[:len(keyID{})])
-		l.set(tree.Path{atKeys[0], atKeys[1], group, keyIDs, id}, tree.BytesValue(run.keys[len(keyID{}):]))
+		id := hex.EncodeToString(key.ID[:])
+		l.set(tree.Path{atKeys[0], atKeys[1], group, keyIDs, id}, tree.BytesValue(record[len(key.ID):]))
 		l.set(entry, tree.StringValue(id))
 	}
 	size, largest := l.measureKeys()
-	for limit := max(int64(min(run.capacity, MaxKeyBytes)), before-(size-before), 0); size > limit; size, largest = l.measureKeys() {
-		ids := l.forgetOldestKeys(largest, n, make([]keyID, 0, maxRunKeys))
+	for limit := max(int64(min(key.Capacity, MaxKeyBytes)), before-(size-before), 0); size > limit; size, largest = l.measureKeys() {
+		id, _ := l.forgetOldestKey(largest, n)
 		if level >= displacedKeyLevel {
-			l.keepHashes(ids, run.capacity)
+			l.keepHash(id, key.Capacity)
 		}
 	}
 }
 
-// forgetOldestKeys discards the oldest entry of a group if its N is at most last, and appends the IDs of its keys to ids, which is empty.
-func (l lifetimeIndex) forgetOldestKeys(name string, last uint64, ids []keyID) []keyID {
+// forgetOldestKey discards the oldest key of a group if its N is at most last. It returns that key's ID, and whether it did.
+func (l lifetimeIndex) forgetOldestKey(name string, last uint64) (keyID, bool) {
 	at := tree.Path{atKeys[0], atKeys[1], name, keyOrder, ""}
 	order, _ := l.edit.Get(at[:len(at)-1])
 	oldest, exists := firstChild(order)
 	if !exists {
-		return ids
+		return keyID{}, false
 	}
-	n, alone := keyNumber(oldest), order.Len() == 1
+	n, alone, record := keyNumber(oldest), order.Len() == 1, keyRecord{value: oldest.Value()}
 	if n > last {
-		return ids
+		return keyID{}, false
 	}
 	at[len(at)-1] = oldest.Key()
-	keys := inlineKeys(oldest.Value().Bytes())
-	inline := len(keys) > 0
-	if !inline {
-		atIDs := tree.Path{atKeys[0], atKeys[1], name, keyIDs}
-		split, _ := l.edit.Get(atIDs)
-		keys = joinSplitKey(oldest.Value(), split)
-		l.removeFrom(atIDs, oldest.Value().Str())
-	}
-	var revision uint64
-	for id, record := range keys.all {
-		stored, _ := record.decode() // written by storeKeys, or checked by indexStoredKeys
-		ids, revision = append(ids, id), max(revision, stored.answer.Revision)
-	}
+	id, inline := inlineID(record.value)
 	if inline {
 		group, _ := parseKeyGroup(name)
-		l.keys.remove(group, ids, n)
-		l.countShared(name, 1-len(ids))
+		l.keys.remove(group, id, n)
+		record.inline = true
+	} else {
+		ids := tree.Path{atKeys[0], atKeys[1], name, keyIDs}
+		split, _ := l.edit.Get(ids)
+		id, record, _ = resolveKeyEntry(oldest.Value(), split)
+		l.removeFrom(ids, oldest.Value().Str())
 	}
-	l.forgetKeysUpTo(revision)
+	stored, _ := record.decode() // written by storeKey, or checked by indexStoredKeys
+	l.forgetKeysUpTo(stored.answer.Revision)
 	if alone {
 		l.removeFrom(atKeys, name)
 	} else {
 		l.remove(at)
 	}
-	return ids
+	return id, true
 }
 
 // forgetKeysUpTo records that the commands up to revision may have had keys that are not stored.
@@ -171,7 +180,7 @@ func (l lifetimeIndex) expireKeys(now uint64) {
 	last := uint64(aged.Value().Int())
 	for _, name := range l.list(atKeys) {
 		for more := true; more; {
-			more = len(l.forgetOldestKeys(name, last, make([]keyID, 0, maxRunKeys))) > 0
+			_, more = l.forgetOldestKey(name, last)
 		}
 	}
 	hashesLeft := l.expireHashes()
@@ -185,15 +194,14 @@ func (l lifetimeIndex) expireKeys(now uint64) {
 
 func (l lifetimeIndex) measureKeys() (total int64, largest string) {
 	all, _ := l.edit.Get(atKeys)
-	shared, _ := l.edit.Get(atShared)
-	return measureKeys(all, shared)
+	return measureKeys(all)
 }
 
-// measureKeys returns the size of all, which is the item at atKeys, and the name of its largest group. shared is the item at atShared.
+// measureKeys returns the size of all, which is the item at atKeys, and the name of its largest group.
 //
 // Replicas evict by these sizes, so unlike tree.Item.Memory they must not change without a new feature level. An
 // inline key counts as if it were split, so that all levels keep the same keys. The difference covers the keyIndex.
-func measureKeys(all, shared tree.Item) (total int64, largest string) {
+func measureKeys(all tree.Item) (total int64, largest string) {
 	if !all.Exists() {
 		return 0, ""
 	}
@@ -218,9 +226,6 @@ func measureKeys(all, shared tree.Item) (total int64, largest string) {
 			inline := items - 2 - 2*ids.Len()
 			extraItems, extraBytes = inline, inline*splitExtraBytes
 		}
-		count, _ := shared.Child(name)
-		inRuns := int(count.Value().Int())
-		extraItems, extraBytes = extraItems+2*inRuns, extraBytes+inRuns*splitExtraBytes
 		allItems, allBytes = allItems+extraItems, allBytes+extraBytes
 		if own := size(items+extraItems, bytes+extraBytes); own > most {
 			largest, most = name, own
