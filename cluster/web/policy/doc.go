@@ -57,7 +57,7 @@
 // each of its calls, and a watch again whenever it resumes. Reloading the policy applies a new rate, but the caller's recent
 // requests still count. Restarting the node resets the count.
 //
-// A refused request is told to wait for at least 1 s. The Go client and the CLI therefore cannot reach the full rate if
+// A refused request gets a Retry-After of at least 1 s. The Go client and the CLI therefore cannot reach the full rate if
 // "burst" is less than the number of requests allowed per second.
 //
 // # Exemptions from a rate limit

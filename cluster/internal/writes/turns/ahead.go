@@ -96,7 +96,7 @@ func (q *Queues) asksAhead(leader string) bool {
 }
 
 // awaitPrevious waits for the end of the turn before g: until one of the keys has changed in the given revision or a
-// later one, or else for the leader's word, because a turn need not change anything.
+// later one, or else for the leader's response, because a turn need not change anything.
 func (q *Queues) awaitPrevious(ctx context.Context, g grant, keys []tree.Path, from uint64) {
 	ctx, ended := context.WithCancel(ctx)
 	defer ended()
