@@ -2,6 +2,7 @@ package transport
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -14,6 +15,7 @@ func TestPendingDialFindsANodeBesideAnAddressThatDropsPackets(t *testing.T) {
 				w.net.Cut("a", "gone")
 				done := w.background(w.Context(), a, "b", kindEcho, nil)
 				time.Sleep(time.Second)
+				synctest.Wait() // a dial at this instant could reach b before it has its handlers
 				w.open("b")
 				w.place("b", "b:1")
 				began := time.Now()
