@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/audit"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // AuditRecord is one administrative action in the audit trail; see [Node.Audit].
@@ -85,7 +85,7 @@ const ownAction, callerAction actionKey = 0, 1
 
 // pendingAction is an action that each write carries until one is known to have succeeded.
 type pendingAction struct {
-	fsm.Action
+	protocol.Action
 	done atomic.Bool
 }
 
@@ -99,9 +99,9 @@ func hasActions(ctx context.Context) bool {
 }
 
 // submitAudited sends a command with the pending actions of ctx.
-func (n *Node) submitAudited(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
+func (n *Node) submitAudited(ctx context.Context, kind protocol.Kind, body []byte) (protocol.Answer, error) {
 	var pending []*pendingAction
-	var actions []fsm.Action
+	var actions []protocol.Action
 	for _, key := range [...]actionKey{ownAction, callerAction} {
 		if p, ok := ctx.Value(key).(*pendingAction); ok && !p.done.Load() {
 			pending, actions = append(pending, p), append(actions, p.Action)
@@ -110,13 +110,13 @@ func (n *Node) submitAudited(ctx context.Context, kind fsm.Kind, body []byte) (f
 	if pending == nil {
 		return n.outbox.Submit(ctx, kind, body)
 	}
-	body, carried := fsm.AppendActions(body, actions...)
+	body, carried := protocol.AppendActions(body, actions...)
 	answer, err := n.outbox.Submit(ctx, kind, body)
-	if err != nil || answer.Code != fsm.CodeOK {
+	if err != nil || answer.Code != protocol.CodeOK {
 		return answer, err
 	}
-	if kind == fsm.KindApply {
-		command, _ := fsm.DecodeCommand(fsm.AppendCommand(nil, kind, fsm.Header{}, body)) // it was applied
+	if kind == protocol.KindApply {
+		command, _ := protocol.DecodeCommand(protocol.AppendCommand(nil, kind, protocol.Header{}, body)) // it was applied
 		if len(appliedOperations(answer, command.Transaction)) == 0 {
 			return answer, nil
 		}
@@ -130,7 +130,7 @@ func (n *Node) submitAudited(ctx context.Context, kind fsm.Kind, body []byte) (f
 }
 
 // appliedOperations returns the branch that a command has taken.
-func appliedOperations(answer fsm.Answer, command fsm.Transaction) []fsm.Operation {
+func appliedOperations(answer protocol.Answer, command protocol.Transaction) []protocol.Operation {
 	if answer.Else {
 		return command.Else
 	}

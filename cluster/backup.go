@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -31,7 +32,7 @@ type Backup struct {
 	// [tree.Diff] to compare two backups.
 	Tree *tree.Tree
 
-	lifetimes []fsm.Operation
+	lifetimes []protocol.Operation
 }
 
 // Backup streams a consistent copy of the cluster's state to w, in chunks of about
@@ -90,7 +91,7 @@ func (n *Node) BackupLocal(ctx context.Context, w io.Writer) (written Backup, _ 
 		return err
 	})
 	if err == nil {
-		n.audit.Record(ctx, audit.NewAction(fsm.ActionBackup, written.auditArguments()))
+		n.audit.Record(ctx, audit.NewAction(protocol.ActionBackup, written.auditArguments()))
 	}
 	return written, err
 }
@@ -108,7 +109,7 @@ func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.Sta
 	// The lifetimes are listed, and then encoded, in memory. The tree is streamed.
 	state := n.applied.State()
 	// The model of level 6 omits what on-leave operations reserve for wide records, which takes no memory here.
-	lifetimes := fsm.MemoryModel(6).State(state) - state.Tree.Root().NarrowMemory()
+	lifetimes := state.MemoryUnder(protocol.MemoryModel(6)) - state.Tree.Root().NarrowMemory()
 	needs := buffers + restore.EncodeBytes + lifetimes
 	if err := job.Reserve(waiting, account.Snapshots, needs); err != nil {
 		return err
@@ -170,7 +171,7 @@ func (b Backup) Temporary() []TemporaryItem {
 	var items []TemporaryItem
 	places := map[string]int{}
 	for _, o := range b.lifetimes {
-		if o.Kind != fsm.OpExpire && o.Kind != fsm.OpDelete && o.Kind != fsm.OpKeepWhile {
+		if o.Kind != protocol.OpExpire && o.Kind != protocol.OpDelete && o.Kind != protocol.OpKeepWhile {
 			continue
 		}
 		key := o.Path.String()
@@ -179,9 +180,9 @@ func (b Backup) Temporary() []TemporaryItem {
 			items = append(items, TemporaryItem{Path: o.Path})
 		}
 		item := &items[places[key]]
-		item.Leased = item.Leased || o.Kind == fsm.OpExpire
-		item.Ephemeral = item.Ephemeral || o.Kind == fsm.OpDelete
-		item.Dependent = item.Dependent || o.Kind == fsm.OpKeepWhile
+		item.Leased = item.Leased || o.Kind == protocol.OpExpire
+		item.Ephemeral = item.Ephemeral || o.Kind == protocol.OpDelete
+		item.Dependent = item.Dependent || o.Kind == protocol.OpKeepWhile
 	}
 	return items
 }

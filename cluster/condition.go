@@ -3,7 +3,7 @@ package cluster
 import (
 	"slices"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -12,7 +12,7 @@ import (
 // log. See [Exists], [Missing], [Unmodified], [ItemUnmodified], [Equals], [Matches]
 // and [Held].
 type Condition struct {
-	condition fsm.Condition
+	condition protocol.Condition
 	// err is the error from converting the caller's value, if any.
 	err error
 	// failure is the error set by FailWith, if any.
@@ -33,13 +33,13 @@ func (c Condition) FailWith(err error) Condition {
 // Exists returns a condition that holds if an item exists at path. Otherwise the
 // write fails with [ErrNotFound].
 func Exists(path tree.Path) Condition {
-	return Condition{condition: fsm.Condition{Kind: fsm.CondExists, Path: slices.Clone(path)}}
+	return Condition{condition: protocol.Condition{Kind: protocol.CondExists, Path: slices.Clone(path)}}
 }
 
 // Missing returns a condition that holds if no item exists at path. Otherwise the
 // write fails with [ErrExists].
 func Missing(path tree.Path) Condition {
-	return Condition{condition: fsm.Condition{Kind: fsm.CondMissing, Path: slices.Clone(path)}}
+	return Condition{condition: protocol.Condition{Kind: protocol.CondMissing, Path: slices.Clone(path)}}
 }
 
 // Unmodified returns a compare-and-swap condition on a revision. It holds if the
@@ -52,7 +52,7 @@ func Missing(path tree.Path) Condition {
 // [tree.Item.Modified], which ignores changes to descendants. A revision that the
 // cluster has not reached also fails with ErrConflict.
 func Unmodified(path tree.Path, since uint64) Condition {
-	return Condition{condition: fsm.Condition{Kind: fsm.CondUnmodified, Path: slices.Clone(path), Revision: since}}
+	return Condition{condition: protocol.Condition{Kind: protocol.CondUnmodified, Path: slices.Clone(path), Revision: since}}
 }
 
 // Equals returns a compare-and-swap condition on a value. It holds if the whole
@@ -64,7 +64,7 @@ func Unmodified(path tree.Path, since uint64) Condition {
 // To match a nil []byte or [tree.Path] field, pass nil.
 func Equals(path tree.Path, value any) Condition {
 	converted, err := tree.ValueOf(value)
-	return Condition{condition: fsm.Condition{Kind: fsm.CondEquals, Path: slices.Clone(path), Value: converted}, err: err}
+	return Condition{condition: protocol.Condition{Kind: protocol.CondEquals, Path: slices.Clone(path), Value: converted}, err: err}
 }
 
 // ItemUnmodified is like [Unmodified], but ignores changes inside the item's
@@ -72,7 +72,7 @@ func Equals(path tree.Path, value any) Condition {
 // revision since. The write fails with [ErrNotFound] if the item is missing, and
 // with [ErrConflict] if it has changed.
 func ItemUnmodified(path tree.Path, since uint64) Condition {
-	return Condition{condition: fsm.Condition{Kind: fsm.CondItemUnmodified, Path: slices.Clone(path), Revision: since}}
+	return Condition{condition: protocol.Condition{Kind: protocol.CondItemUnmodified, Path: slices.Clone(path), Revision: since}}
 }
 
 // Held returns a fencing condition. It holds if the item at path was created at
@@ -83,7 +83,7 @@ func ItemUnmodified(path tree.Path, since uint64) Condition {
 // token: a write guarded by Held is rejected once the lock has been released or has
 // changed hands, however late the write arrives.
 func Held(path tree.Path, token uint64) Condition {
-	return Condition{condition: fsm.Condition{Kind: fsm.CondHeld, Path: slices.Clone(path), Revision: token}}
+	return Condition{condition: protocol.Condition{Kind: protocol.CondHeld, Path: slices.Clone(path), Revision: token}}
 }
 
 // Matches returns a condition that holds if query evaluates to exactly result.
@@ -99,5 +99,5 @@ func Held(path tree.Path, token uint64) Condition {
 // misses the first such key until this node has applied it, and so does any write until the last member has been upgraded from v0.11.0.
 func Matches(query tree.Query, result any) Condition {
 	converted, err := tree.ValueOf(result)
-	return Condition{condition: fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(converted, true)}, err: err}
+	return Condition{condition: protocol.Condition{Kind: protocol.CondResult, Query: query, Sum: protocol.SumResult(converted, true)}, err: err}
 }

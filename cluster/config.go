@@ -16,7 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/raft/raftfsm"
 	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/cluster/internal/storage/datadir"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/setting"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/transport"
@@ -417,7 +417,7 @@ func (c Config) Validate() error {
 	p.AddIf(c.HistoryAge < 0, "%s: want a positive duration; use {NoHistory} to store none", setting.Name("HistoryAge"))
 	p.AddIf(c.HistoryBytes < MinHistoryBytes, "%s: want %dKiB or more; use {NoHistory} to store none", setting.Name("HistoryBytes"), MinHistoryBytes>>10)
 	p.AddIf(c.MemoryBudget < MinMemoryBudget, "{MemoryBudget} is %d bytes, the minimum is %d", c.MemoryBudget, MinMemoryBudget)
-	if err := fsm.CheckZone(c.Zone); c.Zone != "" {
+	if err := protocol.CheckZone(c.Zone); c.Zone != "" {
 		p.AddIf(err != nil, "{Zone}: %v", err)
 	}
 	if len(p) == 0 {

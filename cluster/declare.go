@@ -6,29 +6,30 @@ import (
 	"slices"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
 // Declaration records that a path belongs to a recipe, such as a lock or a queue. It has the Path, the
 // recipe's Kind, and the Class that selects what a revert and a restore do with the recipe's items.
-type Declaration = fsm.Declaration
+type Declaration = protocol.Declaration
 
 // Class says what the items of a recipe mean, and so how [Node.Revert] and [Node.Restore] treat them.
-type Class = fsm.Class
+type Class = protocol.Class
 
 // Values of [Class].
 const (
 	// ClassData items are reverted and restored like any others.
-	ClassData = fsm.ClassData
+	ClassData = protocol.ClassData
 	// ClassLive items describe running processes. They are leased or owned, and a revert and a restore
 	// keep them. Permanent items beside them are ordinary data.
-	ClassLive = fsm.ClassLive
+	ClassLive = protocol.ClassLive
 	// ClassProgress items record what work is done. The revert of an ancestor leaves them alone, and a
 	// restore replaces them, except for an integer child "paused".
-	ClassProgress = fsm.ClassProgress
+	ClassProgress = protocol.ClassProgress
 	// ClassSequence is one integer that neither a revert nor a restore lowers.
-	ClassSequence = fsm.ClassSequence
+	ClassSequence = protocol.ClassSequence
 )
 
 // Recipe describes a recipe to [Declare] and [Consume]. Package recipe has the usual recipes; only
@@ -117,7 +118,7 @@ func (e Existing) DeletedWhenEmpty() bool { return e.state != nil && e.state.Del
 //
 // Nothing is recorded for a path with more than 62 keys.
 // The writing node still refuses a path whose data [Recipe].Accepts rejects.
-func Declare(r Recipe) Op { return declareOp(r, fsm.NeedNone) }
+func Declare(r Recipe) Op { return declareOp(r, protocol.NeedNone) }
 
 // Consume is like [Declare], and marks the whole write as one that coordinates or consumes, such as
 // taking a lock or claiming a task. A limit stops producers, never consumers, so the write gets a
@@ -125,35 +126,35 @@ func Declare(r Recipe) Op { return declareOp(r, fsm.NeedNone) }
 //
 // A write that inserts an item below the path, and in its next operation gives it a lease or an owner, may
 // fill the room. Any other may fill three quarters of it, because what it adds does not go away by itself.
-func Consume(r Recipe) Op { return declareOp(r, fsm.NeedRoom) }
+func Consume(r Recipe) Op { return declareOp(r, protocol.NeedRoom) }
 
 // ConsumeSpare is like [Consume] for a write that adds what the recipe can do without, such as the
 // reason of a failure. It may fill only a quarter of the room. After [ErrQuota], repeat the write
 // without the addition.
-func ConsumeSpare(r Recipe) Op { return declareOp(r, fsm.NeedSpare) }
+func ConsumeSpare(r Recipe) Op { return declareOp(r, protocol.NeedSpare) }
 
-// declaration is the part of an Op that the writing node needs to complete an fsm.OpDeclare.
+// declaration is the part of an Op that the writing node needs to complete an protocol.OpDeclare.
 type declaration struct {
-	fsm.Declare
+	protocol.Declare
 	accepts func(Existing) bool
 }
 
-func declareOp(r Recipe, need fsm.Need) Op {
+func declareOp(r Recipe, need protocol.Need) Op {
 	path := slices.Clone(r.Path)
 	d := &declaration{Path: path, Kind: r.Kind, Class: r.Class, Optional: r.Optional, Need: need, accepts: r.Accepts}
 	// The operation must be valid until Node.send replaces it, or drops it because the path is too deep.
 	valid := d.Declare
-	valid.Path = path[:min(len(path), fsm.MaxDeclaredDepth)]
+	valid.Path = path[:min(len(path), protocol.MaxDeclaredDepth)]
 	return Op{operation: valid.Operation(), declaration: d}
 }
 
 // resolve returns the declaration to send in the given state, or the error that the path has another use.
-func (d *declaration) resolve(state *fsm.State) (fsm.Declare, error) {
+func (d *declaration) resolve(state *fsm.State) (protocol.Declare, error) {
 	declare := d.Declare
 	item, exists := state.Tree.Get(d.Path)
 	declare.Adopt = item.Created()
 	current := *state
-	current.Level = max(state.Level, fsm.MinLevel) // a starting node must not refuse by the rules of an earlier level
+	current.Level = max(state.Level, protocol.MinLevel) // a starting node must not refuse by the rules of an earlier level
 	if err := current.CheckDeclare(declare); err != nil {
 		return d.Declare, err
 	}
@@ -182,7 +183,7 @@ func (d *declaration) accept(e Existing) bool {
 }
 
 // recordable reports whether the cluster can record d.
-func (d *declaration) recordable() bool { return len(d.Path) <= fsm.MaxDeclaredDepth }
+func (d *declaration) recordable() bool { return len(d.Path) <= protocol.MaxDeclaredDepth }
 
 // DeclarationFilter selects declarations by Kind and by the Prefix of their paths. After continues a listing
 // behind an earlier result. The zero value selects all.
@@ -207,7 +208,7 @@ func (n *Node) Declarations(filter DeclarationFilter) iter.Seq[Declaration] {
 func (n *Node) Declared(path tree.Path) (Declaration, bool) {
 	state := n.applied.State()
 	d, declared := state.Declared(path)
-	for depth := min(len(path), fsm.MaxDeclaredDepth); depth > len(d.Path); depth-- {
+	for depth := min(len(path), protocol.MaxDeclaredDepth); depth > len(d.Path); depth-- {
 		if at := path[:depth]; len(n.queues.Listed(at)) > 0 && admitsIdleQueue(state, at) {
 			return queueDeclaration(at), true
 		}
@@ -240,5 +241,5 @@ func (t Transaction) Declarations() (declared []Declaration) {
 
 // refused returns the error of a write whose declaration failed in the given state.
 func (d *declaration) refused(state *fsm.State, cause error) error {
-	return &Error{Operation: fsm.OpDeclare.String(), Path: d.Path, Revision: state.Tree.Revision(), Err: cause}
+	return &Error{Operation: protocol.OpDeclare.String(), Path: d.Path, Revision: state.Tree.Revision(), Err: cause}
 }

@@ -6,6 +6,7 @@ import (
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -15,7 +16,7 @@ import (
 // found one, otherwise that of the tree that rejected the call, or 0. Err is the
 // cause; test it with [errors.Is] against this package's error variables. A
 // rejected write has the same Error on whichever node it was submitted.
-type Error = fsm.Error
+type Error = protocol.Error
 
 // Errors that mean that a write was not applied and never will be.
 var (
@@ -30,17 +31,17 @@ var (
 	ErrDuplicate = errors.New("duplicate value")
 	// ErrConflict means that a condition did not hold when the write was applied: a
 	// compare-and-swap failed. Read again and retry.
-	ErrConflict = fsm.ErrConflict
+	ErrConflict = protocol.ErrConflict
 	// ErrWrongKind means that an item has the wrong kind for an operation, such as
 	// Add on a string, or cannot be decoded as the type of a Ref or Map.
-	ErrWrongKind = fsm.ErrWrongKind
+	ErrWrongKind = protocol.ErrWrongKind
 	// ErrInvalid means that the input is invalid. Retrying does not help.
 	ErrInvalid = tree.ErrInvalid
 	// ErrTooLarge means that a limit was exceeded. The message names the limit.
 	ErrTooLarge = tree.ErrTooLarge
 	// ErrQuota means that the write would exceed a quota, or the memory limit (see
 	// Config.MemoryBudget). The error chain contains a *QuotaError.
-	ErrQuota = fsm.ErrQuota
+	ErrQuota = protocol.ErrQuota
 	// ErrLevel means that the call needs a higher feature level than the cluster
 	// has, because a member runs an older release or is unreachable. The message
 	// or Status.LevelHeldBack names the member. A write that cannot learn the level
@@ -90,7 +91,7 @@ var ErrOutcomeUnknown = errs.ErrOutcomeUnknown
 
 // ErrGivenUp is returned by [Node.Outcome] for a write that was not applied and
 // never will be. It is safe to submit the write again.
-var ErrGivenUp = fsm.ErrGivenUp
+var ErrGivenUp = protocol.ErrGivenUp
 
 // Errors that mean that a membership change was not made.
 var (

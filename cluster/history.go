@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/cluster/internal/writes/author"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -197,7 +197,7 @@ func (n *Node) listChanges(ctx context.Context, path tree.Path, revision uint64,
 // The operation is idempotent and does not change the revision. It fails with [ErrNotFound] if the
 // item does not exist, and with [ErrTooLarge] beyond [fsm.MaxCursors].
 // Backups do not include the registration, and it may end when the item is removed.
-func HoldHistory(path tree.Path) Op { return bareOp(fsm.OpHoldHistory, path) }
+func HoldHistory(path tree.Path) Op { return bareOp(protocol.OpHoldHistory, path) }
 
 // CompactHistory discards the history before the given revision on all members, including those
 // that are down, and regardless of cursors. The revision itself stays readable. Members stop
@@ -213,7 +213,7 @@ func HoldHistory(path tree.Path) Op { return bareOp(fsm.OpHoldHistory, path) }
 // CompactHistory is idempotent, and blocks and fails as [Node.Apply] does. The error matches
 // [ErrInvalid] for a future revision.
 func (n *Node) CompactHistory(ctx context.Context, revision uint64) error {
-	_, err := n.write(ctx, newOp(fsm.OpCompactHistory, nil, revision))
+	_, err := n.write(ctx, newOp(protocol.OpCompactHistory, nil, revision))
 	return err
 }
 

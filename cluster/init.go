@@ -7,7 +7,7 @@ import (
 
 	"example.com/gstate/cluster/internal/membership/bootstrap"
 	"example.com/gstate/cluster/internal/storage/datadir"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/setting"
 	"example.com/gstate/transport"
 )
@@ -34,7 +34,7 @@ func Init(cfg Config) error {
 	if err != nil {
 		return err
 	}
-	o := newOpener(newNode(cfg.withDefaults()), fsm.KnownLevel)
+	o := newOpener(newNode(cfg.withDefaults()), protocol.KnownLevel)
 	err = errors.Join(o.survivingGoexit(o.initialize), o.tasks.Stop())
 	if err != nil {
 		return fmt.Errorf("initializing member %q: %w", cfg.ID, err)

@@ -20,6 +20,7 @@ import (
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/storage/logfile"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -327,10 +328,10 @@ func readEntry(store raft.LogStore, index uint64) (*raft.Log, FolderEntry) {
 		read.Commands = []string{"identity " + identity}
 		return log, read
 	}
-	commands, err := fsm.DecodeEntry(log.Data)
+	commands, err := protocol.DecodeEntry(log.Data)
 	read.Err = err
 	for _, command := range commands {
-		decoded, err := fsm.DecodeCommand(command)
+		decoded, err := protocol.DecodeCommand(command)
 		if err != nil {
 			read.Commands = append(read.Commands, err.Error())
 			continue

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -39,7 +40,7 @@ var Written tree.Path
 // The clock follows the leader's monotonic clock. If that runs fast, leases are
 // shorter in proportion; a forward jump shortens them by at most 2 s.
 func Expire(path tree.Path, ttl time.Duration) Op {
-	return newOp(fsm.OpExpire, path, milliseconds(ttl))
+	return newOp(protocol.OpExpire, path, milliseconds(ttl))
 }
 
 func milliseconds(d time.Duration) int64 {
@@ -56,7 +57,7 @@ func milliseconds(d time.Duration) int64 {
 // the holder of a lock, a party of a barrier, or the claim of a partition or a task. Data beside those entries can
 // become permanent. The exception is a leased or owned child of a lock, of a list of members or of a program's own
 // recipe of [ClassLive], which always counts as an entry.
-func Persist(path tree.Path) Op { return bareOp(fsm.OpPersist, path) }
+func Persist(path tree.Path) Op { return bareOp(protocol.OpPersist, path) }
 
 // KeepWhile returns an operation that makes the item at path depend on the item at
 // keeper, similar to an owner reference in Kubernetes. When the keeper is deleted
@@ -69,7 +70,7 @@ func Persist(path tree.Path) Op { return bareOp(fsm.OpPersist, path) }
 // revisions, at up to 20,000 per second, and later cascades queue behind them.
 // Until its turn a dependent remains readable, and [Persist] can still save it.
 func KeepWhile(path, keeper tree.Path) Op {
-	op := bareOp(fsm.OpKeepWhile, path)
+	op := bareOp(protocol.OpKeepWhile, path)
 	op.operation.Keeper = slices.Clone(keeper)
 	return op
 }
@@ -99,7 +100,7 @@ const MinSessionTTL = time.Second
 // A partitioned node does not see that its items have expired. For locks, where the
 // holder must stop before others take over, use package recipe.
 func Ephemeral(path tree.Path, ttl time.Duration) Op {
-	op := newOp(fsm.OpEphemeral, path, milliseconds(ttl))
+	op := newOp(protocol.OpEphemeral, path, milliseconds(ttl))
 	if ttl < MinSessionTTL {
 		op.err = fmt.Errorf("%w: session TTL is %v, the minimum is %v", ErrInvalid, ttl, MinSessionTTL)
 	}
@@ -123,7 +124,7 @@ func Ephemeral(path tree.Path, ttl time.Duration) Op {
 // There may be at most 64 operations, totaling 1 MiB. They cannot have conditions,
 // or include KeepWhile, Ephemeral, DeleteWhenEmpty, Declare or OnLeave.
 func OnLeave(path tree.Path, ops ...Op) Op {
-	op := bareOp(fsm.OpOnLeave, path)
+	op := bareOp(protocol.OpOnLeave, path)
 	for _, later := range ops {
 		op.operation.Leave = append(op.operation.Leave, later.operation)
 		op.err = errors.Join(op.err, later.err)
@@ -180,4 +181,4 @@ func (n *Node) Owners(path tree.Path) (ephemeral, dependent bool) {
 // have no other children by then. [Persist] removes the mark, and backups have it only within a recipe.
 // The operation fails with [ErrNotFound] if the item does not exist, and with
 // [ErrWrongKind] if it is not an object or is inside an array.
-func DeleteWhenEmpty(path tree.Path) Op { return bareOp(fsm.OpDeleteWhenEmpty, path) }
+func DeleteWhenEmpty(path tree.Path) Op { return bareOp(protocol.OpDeleteWhenEmpty, path) }

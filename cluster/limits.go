@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
 )
@@ -18,15 +19,15 @@ import (
 // Quota limits the subtree at a path. Items limits the descendants at all levels,
 // Children the direct children, and Bytes the size of keys and values, including
 // the item's own (a number counts as 8 bytes). A zero field means no limit.
-type Quota = fsm.Quota
+type Quota = protocol.Quota
 
 // Usage is the size of a subtree, in the units of a [Quota].
-type Usage = fsm.Usage
+type Usage = protocol.Usage
 
 // QuotaError gives the details of [ErrQuota]: the quota's Path, What was exceeded
 // ("items", "bytes", "children" or "memory"), the usage that the write Would have
 // caused, and the Limit.
-type QuotaError = fsm.QuotaError
+type QuotaError = protocol.QuotaError
 
 // QuotaUse is a quota with its current usage.
 type QuotaUse struct {
@@ -50,12 +51,12 @@ func (q QuotaUse) Share() float64 { return q.Quota.Share(q.Usage) }
 // a transaction counts. A write that does not increase usage, such as a deletion or
 // a lease operation, succeeds even if the quota is already exceeded. The leader
 // logs a warning when a quota is 80% full. The locks, claims and other coordination of
-// package recipe may exceed a quota by a bounded amount; see [fsm.Quota].
+// package recipe may exceed a quota by a bounded amount; see [protocol.Quota].
 //
 // [OnLeave] operations may fill twice the quota, plus 1,024 items or children and 64 KiB, and are
 // dropped beyond that. Restores are exempt. A restore brings back the backup's quotas, and keeps
 // those of other paths.
-func SetQuota(path tree.Path, quota Quota) Op { return newOp(fsm.OpQuota, path, quota.Value()) }
+func SetQuota(path tree.Path, quota Quota) Op { return newOp(protocol.OpQuota, path, quota.Value()) }
 
 // SetQuota sets the quota for path, or removes it if quota is zero; see [SetQuota]
 // for the rules. It blocks and fails as [Node.Apply] does.
@@ -129,7 +130,7 @@ func (n *Node) warnOfQuotas(quotas []QuotaUse) {
 
 // Settings holds the cluster-wide limits and the target number of voters. They are replicated
 // to every member, including those that join later, but are not part of a [Backup]. A zero
-// field selects its default; [fsm.Settings] gives the ranges.
+// field selects its default; [protocol.Settings] gives the ranges.
 //
 //   - KeyBytes, Depth, ValueBytes: the longest key, deepest item, and longest string or bytes value.
 //   - CommandBytes, Operations: the encoded size of a write, and its number of operations.
@@ -138,13 +139,13 @@ func (n *Node) warnOfQuotas(quotas []QuotaUse) {
 //   - Voters: the number of voters that the leader maintains: 3, 5 or 7.
 //   - LeaderZones: the zones that should have the leader, best first, as in "west,east"; see [Config].Zone.
 //     [NoLeaderZones] removes the list.
-type Settings = fsm.Settings
+type Settings = protocol.Settings
 
 // SetSettings returns an operation that changes the non-zero fields of settings and
 // keeps the others. Later writes that exceed the new limits fail with
 // [ErrTooLarge]. Existing items are not affected: they can still be read, deleted
 // and given leases.
-func SetSettings(settings Settings) Op { return newOp(fsm.OpSettings, nil, settings.Value()) }
+func SetSettings(settings Settings) Op { return newOp(protocol.OpSettings, nil, settings.Value()) }
 
 // SetSettings changes the cluster-wide settings that are non-zero in settings; see
 // [SetSettings]. It blocks and fails as [Node.Apply] does. The error matches
@@ -163,9 +164,9 @@ func (n *Node) Settings() Settings {
 		KeyBytes:     cmp.Or(chosen.KeyBytes, tree.MaxKeyBytes),
 		Depth:        cmp.Or(chosen.Depth, tree.MaxDepth),
 		ValueBytes:   cmp.Or(chosen.ValueBytes, tree.MaxValueBytes),
-		CommandBytes: cmp.Or(chosen.CommandBytes, fsm.MaxCommandBytes),
-		Operations:   cmp.Or(chosen.Operations, fsm.MaxOperations),
-		Sessions:     cmp.Or(chosen.Sessions, fsm.MaxSessionsAtLevel3),
+		CommandBytes: cmp.Or(chosen.CommandBytes, protocol.MaxCommandBytes),
+		Operations:   cmp.Or(chosen.Operations, protocol.MaxOperations),
+		Sessions:     cmp.Or(chosen.Sessions, protocol.MaxSessionsAtLevel3),
 		Watches:      chosen.Watches,
 		Voters:       cmp.Or(chosen.Voters, max(3, len(n.part.initialMembers()))),
 		LeaderZones:  chosen.LeaderZones,

@@ -8,7 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/resources/load"
 	"example.com/gstate/cluster/internal/shared/peer"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -113,12 +113,12 @@ func (n *memberPart) serveLoad(ctx context.Context, _ string, _ []byte) ([]byte,
 func (n *Node) RecordRead(ctx context.Context, path tree.Path) { n.load.Record(ctx, load.Reads, path) }
 
 // recordWrite counts a command once. Choosing one of its operations at random divides it among their paths.
-func (n *Node) recordWrite(ctx context.Context, command *fsm.Transaction) {
+func (n *Node) recordWrite(ctx context.Context, command *protocol.Transaction) {
 	var path tree.Path
 	if all := command.Operations; len(all) > 0 {
 		path = all[0].Path
 		if len(all) > 1 {
-			if o := &all[rand.IntN(len(all))]; o.Kind != fsm.OpDeclare && !o.OfWritten() {
+			if o := &all[rand.IntN(len(all))]; o.Kind != protocol.OpDeclare && !o.OfWritten() {
 				path = o.Path
 			}
 		}

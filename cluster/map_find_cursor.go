@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -65,6 +65,6 @@ func (search Search) continued(node *Node, revision uint64, position string) (ne
 		revision = min(revision, c.lowest)
 	}
 	// Below that level, the next page may be read on a node that knows only positions.
-	carries := c.hasLowest || node == nil || node.applied.Level() >= fsm.ListCursorLevel
+	carries := c.hasLowest || node == nil || node.applied.Level() >= protocol.ListCursorLevel
 	return listCursor{position, revision, carries}.String(), revision
 }

@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster/internal/writes/readset"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
-// This file adds searches to the read set of a Tx as conditions of the kind fsm.CondSearched, which the members check
+// This file adds searches to the read set of a Tx as conditions of the kind protocol.CondSearched, which the members check
 // against the entries that have changed since the transaction's revision.
 
 // maxFoundBytes bounds the keys that the searches of one transaction add to its command.
@@ -27,7 +27,7 @@ func (s searchBytes) fits(commandBytes int) bool {
 // checksChanges reports whether the members can check a search of the map at path against its changed entries.
 func (tx *Tx) checksChanges(path tree.Path) bool {
 	entries, _ := tx.base.Get(path)
-	return tx.state().Level >= fsm.SearchLevel && entries.Kind() == tree.Object && !slices.ContainsFunc(tx.moving, path.HasPrefix)
+	return tx.state().Level >= protocol.SearchLevel && entries.Kind() == tree.Object && !slices.ContainsFunc(tx.moving, path.HasPrefix)
 }
 
 // readSearched adds a search of the map at path in the view to the read set. It adds nothing and reports false if the
@@ -59,7 +59,7 @@ func (tx *Tx) readSearched(path tree.Path, searched tree.Searched) bool {
 	}
 	// A write can merge into an entry, so the filter cannot tell from the stored entry whether the result matches.
 	for _, key := range written.Take() {
-		tx.readBase(path.Child(key), fsm.CondUnmodified)
+		tx.readBase(path.Child(key), protocol.CondUnmodified)
 	}
 	return true
 }
@@ -79,7 +79,7 @@ func (tx *Tx) writtenEntries(path tree.Path) *readset.Entries {
 // readsWhole reports whether the read set already has everything on which a search of the map at path in view can depend.
 func (tx *Tx) readsWhole(path tree.Path, view *tree.Tree) bool {
 	entries, _ := view.Get(path)
-	_, whole := tx.reads[readKey{fsm.CondUnmodified, path.String()}]
+	_, whole := tx.reads[readKey{protocol.CondUnmodified, path.String()}]
 	return whole && !entries.HasLinks() && !slices.ContainsFunc(tx.moving, path.HasPrefix)
 }
 
@@ -105,8 +105,8 @@ func (tx *Tx) readQuerySpelling(query tree.Query) {
 	if recorded {
 		return
 	}
-	for _, path := range readset.Fewest(slices.Clone(query.Reads(tx.base, fsm.MaxQueryWork))) {
-		tx.readBase(path, fsm.CondUnmodified)
+	for _, path := range readset.Fewest(slices.Clone(query.Reads(tx.base, protocol.MaxQueryWork))) {
+		tx.readBase(path, protocol.CondUnmodified)
 	}
 }
 
@@ -119,14 +119,14 @@ func (tx *Tx) rememberSearched(path tree.Path, searched *tree.Searched) bool {
 		}
 	}
 	listed, filter := tree.AppendPath(nil, keys), searched.Filter.At(path).String()
-	key := readKey{fsm.CondSearched, fmt.Sprintf("%s %t %t %s", filter, searched.Low != nil, searched.High != nil, listed)}
+	key := readKey{protocol.CondSearched, fmt.Sprintf("%s %t %t %s", filter, searched.Low != nil, searched.High != nil, listed)}
 	_, known := tx.reads[key]
 	if known {
 		return true
 	}
-	c := fsm.Condition{Kind: fsm.CondSearched, Path: slices.Clone(path), Revision: tx.committed, Searched: searched}
+	c := protocol.Condition{Kind: protocol.CondSearched, Path: slices.Clone(path), Revision: tx.committed, Searched: searched}
 	size := searchBytes{tx.searchBytes.keys + len(listed), tx.searchBytes.filters + len(filter)}
-	if !size.fits(cmp.Or(tx.state().Chosen().CommandBytes, fsm.MaxCommandBytes)) || c.Validate() != nil {
+	if !size.fits(cmp.Or(tx.state().Chosen().CommandBytes, protocol.MaxCommandBytes)) || c.Validate() != nil {
 		return false
 	}
 	tx.searchBytes = size
@@ -136,18 +136,18 @@ func (tx *Tx) rememberSearched(path tree.Path, searched *tree.Searched) bool {
 
 // fitSearches makes the read set depend on the whole of each searched map, if it has more conditions than a command may.
 func (tx *Tx) fitSearches() {
-	if tx.searchBytes == (searchBytes{}) || len(tx.order) <= fsm.MaxOperations {
+	if tx.searchBytes == (searchBytes{}) || len(tx.order) <= protocol.MaxOperations {
 		return
 	}
 	var maps []tree.Path
 	for _, c := range tx.conditions() {
-		if c.Kind == fsm.CondSearched {
+		if c.Kind == protocol.CondSearched {
 			maps = append(maps, c.Path)
 		}
 	}
 	maps = readset.Fewest(maps)
 	tx.order = slices.DeleteFunc(tx.order, func(key readKey) bool {
-		ofSubtree := key.kind == fsm.CondSearched || key.kind == fsm.CondUnmodified || key.kind == fsm.CondMissing
+		ofSubtree := key.kind == protocol.CondSearched || key.kind == protocol.CondUnmodified || key.kind == protocol.CondMissing
 		implied := ofSubtree && slices.ContainsFunc(maps, tx.reads[key].Path.HasPrefix)
 		if implied {
 			delete(tx.reads, key)
@@ -155,6 +155,6 @@ func (tx *Tx) fitSearches() {
 		return implied
 	})
 	for _, path := range maps {
-		tx.readBase(path, fsm.CondUnmodified)
+		tx.readBase(path, protocol.CondUnmodified)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -24,13 +25,13 @@ func cardPath(keys ...string) tree.Path { return tree.Path{"cards"}.Child(keys..
 func inColumn(column int) Search { return Search{Where: tree.Field("column").Equals(column)} }
 
 // txAt begins a transaction on base, in a cluster at the given level.
-func txAt(base *tree.Tree, level fsm.Level) *Tx {
+func txAt(base *tree.Tree, level protocol.Level) *Tx {
 	return newTx(base, base.Revision(), func() fsm.State { return fsm.State{Tree: base, Settings: tree.New(), Level: level} })
 }
 
 // treeAfter returns base after ops, each of which has its own revision or fails.
 func treeAfter(base *tree.Tree, ops ...Op) *tree.Tree {
-	tx := txAt(base, fsm.KnownLevel)
+	tx := txAt(base, protocol.KnownLevel)
 	for _, op := range ops {
 		_ = tx.Do(op)
 	}
@@ -41,7 +42,7 @@ func treeAfter(base *tree.Tree, ops ...Op) *tree.Tree {
 func commitsOn(t *testing.T, tx *Tx, later *tree.Tree) bool {
 	t.Helper()
 	tx.fitSearches()
-	command := fsm.Transaction{Conditions: tx.conditions()}
+	command := protocol.Transaction{Conditions: tx.conditions()}
 	err := command.Validate()
 	if err != nil || tx.err != nil {
 		t.Fatalf("the read set is invalid: %v, %v", err, tx.err)
@@ -49,8 +50,8 @@ func commitsOn(t *testing.T, tx *Tx, later *tree.Tree) bool {
 	return fsm.NewView(later).Hold(command.Conditions)
 }
 
-func hasCondition(tx *Tx, kind fsm.ConditionKind) bool {
-	return slices.ContainsFunc(tx.conditions(), func(c fsm.Condition) bool { return c.Kind == kind })
+func hasCondition(tx *Tx, kind protocol.ConditionKind) bool {
+	return slices.ContainsFunc(tx.conditions(), func(c protocol.Condition) bool { return c.Kind == kind })
 }
 
 func randomCardWrites(r *rand.Rand, count int) (ops []Op) {
@@ -74,10 +75,10 @@ func randomCardWrites(r *rand.Rand, count int) (ops []Op) {
 	return ops
 }
 
-// A transaction is serializable if it would find the same when it ran at its commit. The level below fsm.SearchLevel
+// A transaction is serializable if it would find the same when it ran at its commit. The level below protocol.SearchLevel
 // shows how many conflicts are needed.
 func TestSearchThatCommitsFindsTheSameAtItsCommit(t *testing.T) {
-	commits, rounds := map[fsm.Level]int{}, tier.Pick(600, 30_000)
+	commits, rounds := map[protocol.Level]int{}, tier.Pick(600, 30_000)
 	for seed := range rounds {
 		r := rand.New(rand.NewPCG(uint64(seed), 0))
 		base, own := treeAfter(tree.New(), randomCardWrites(r, r.IntN(20))...), randomCardWrites(r, r.IntN(3))
@@ -86,7 +87,7 @@ func TestSearchThatCommitsFindsTheSameAtItsCommit(t *testing.T) {
 			Where:   tree.And(tree.Field("column").Below(1+r.IntN(3)), tree.Field("rank").AtLeast(r.IntN(3))),
 			OrderBy: []string{"", "rank"}[r.IntN(2)], Descending: r.IntN(2) == 0, Limit: r.IntN(3),
 		}
-		run := func(on *tree.Tree, level fsm.Level) (*Tx, string) {
+		run := func(on *tree.Tree, level protocol.Level) (*Tx, string) {
 			tx := txAt(on, level)
 			err := tx.Do(own...)
 			if err != nil {
@@ -99,7 +100,7 @@ func TestSearchThatCommitsFindsTheSameAtItsCommit(t *testing.T) {
 			}
 			return tx, found
 		}
-		for _, level := range []fsm.Level{fsm.SearchLevel - 1, fsm.SearchLevel} {
+		for _, level := range []protocol.Level{protocol.SearchLevel - 1, protocol.SearchLevel} {
 			tx, found := run(base, level)
 			if !commitsOn(t, tx, later) {
 				continue
@@ -111,7 +112,7 @@ func TestSearchThatCommitsFindsTheSameAtItsCommit(t *testing.T) {
 			}
 		}
 	}
-	if former := commits[fsm.SearchLevel-1]; former < rounds/4 || commits[fsm.SearchLevel] < former*98/100 {
+	if former := commits[protocol.SearchLevel-1]; former < rounds/4 || commits[protocol.SearchLevel] < former*98/100 {
 		t.Errorf("of %d transactions, these commit at each level: %v", rounds, commits)
 	}
 }
@@ -123,29 +124,29 @@ func TestSearchIsRepeatedWhereChangesCannotValidateIt(t *testing.T) {
 		longKeys[fmt.Sprint(i, strings.Repeat("k", 1000))] = searchedCard{Column: 1}
 	}
 	for name, test := range map[string]struct {
-		level       fsm.Level
+		level       protocol.Level
 		stored, own []Op
 		byChanges   bool
 	}{
-		"ordinary":       {fsm.SearchLevel, []Op{one}, nil, true},
-		"lower level":    {fsm.SearchLevel - 1, []Op{one}, nil, false},
-		"missing map":    {fsm.SearchLevel, nil, []Op{one}, false},
-		"link":           {fsm.SearchLevel, []Op{one, Put(cardPath("b", "see"), tree.LinkValue(tree.Path{"x"}))}, nil, false},
-		"40 kB of keys":  {fsm.SearchLevel, []Op{Put(cardPath(), longKeys)}, nil, false},
-		"put that keeps": {fsm.SearchLevel, []Op{one}, NewRef[struct{ B searchedCard }](nil, cardPath()).PutOps(struct{ B searchedCard }{}), false},
-		"own write only": {fsm.SearchLevel, []Op{Put(cardPath(), struct{}{})}, []Op{one}, true},
+		"ordinary":       {protocol.SearchLevel, []Op{one}, nil, true},
+		"lower level":    {protocol.SearchLevel - 1, []Op{one}, nil, false},
+		"missing map":    {protocol.SearchLevel, nil, []Op{one}, false},
+		"link":           {protocol.SearchLevel, []Op{one, Put(cardPath("b", "see"), tree.LinkValue(tree.Path{"x"}))}, nil, false},
+		"40 kB of keys":  {protocol.SearchLevel, []Op{Put(cardPath(), longKeys)}, nil, false},
+		"put that keeps": {protocol.SearchLevel, []Op{one}, NewRef[struct{ B searchedCard }](nil, cardPath()).PutOps(struct{ B searchedCard }{}), false},
+		"own write only": {protocol.SearchLevel, []Op{Put(cardPath(), struct{}{})}, []Op{one}, true},
 	} {
 		base := treeAfter(tree.New(), test.stored...)
 		tx := txAt(base, test.level)
 		_ = tx.Do(test.own...)
 		_, err := searchedCards.FindIn(tx, inColumn(1))
-		if err != nil || hasCondition(tx, fsm.CondResult) == test.byChanges || !commitsOn(t, tx, base) {
+		if err != nil || hasCondition(tx, protocol.CondResult) == test.byChanges || !commitsOn(t, tx, base) {
 			t.Errorf("%s: the read set is %v (%v); want one that holds, and no scan: %t", name, tx.conditions(), err, test.byChanges)
 		}
 		if commitsOn(t, tx, treeAfter(base, Put(cardPath("z"), searchedCard{Column: 1}))) {
 			t.Errorf("%s: a new match does not conflict", name)
 		}
-		if test.level >= fsm.SearchLevel && commitsOn(t, tx, treeAfter(base, Put(cardPath("z", "Column"), 1))) {
+		if test.level >= protocol.SearchLevel && commitsOn(t, tx, treeAfter(base, Put(cardPath("z", "Column"), 1))) {
 			t.Errorf("%s: a new match with a key in another case does not conflict", name)
 		}
 	}
@@ -157,7 +158,7 @@ func TestLinkBesideTheSearchedFieldsDoesNotConflict(t *testing.T) {
 	}
 	for name, stored := range map[string]Op{"first link": Put(cardPath("a"), searchedCard{}), "further link": linked("a")} {
 		base := treeAfter(tree.New(), stored)
-		tx := txAt(base, fsm.SearchLevel)
+		tx := txAt(base, protocol.SearchLevel)
 		_, err := searchedCards.FindIn(tx, inColumn(1))
 		if err != nil || !commitsOn(t, tx, treeAfter(base, linked("b"))) {
 			t.Errorf("%s: an entry that does not match conflicts (%v)", name, err)
@@ -167,7 +168,7 @@ func TestLinkBesideTheSearchedFieldsDoesNotConflict(t *testing.T) {
 
 func TestProvisionalKeyDoesNotBoundASearch(t *testing.T) {
 	base := treeAfter(tree.New(), Put(cardPath("a"), searchedCard{}))
-	tx, create := txAt(base, fsm.SearchLevel), Create(cardPath(), searchedCard{Column: 1})
+	tx, create := txAt(base, protocol.SearchLevel), Create(cardPath(), searchedCard{Column: 1})
 	_ = tx.Do(create, create)
 	_, _ = searchedCards.FindIn(tx, Search{Where: inColumn(1).Where, Limit: 1})
 	// The rival's key sorts after the provisional keys, but before the real ones.
@@ -179,7 +180,7 @@ func TestProvisionalKeyDoesNotBoundASearch(t *testing.T) {
 
 func TestSearchDoesNotFollowPendingWrites(t *testing.T) {
 	committed := treeAfter(tree.New(), Put(cardPath("a"), searchedCard{Column: 1}))
-	tx := txAt(treeAfter(committed, Set(cardPath("a", "column"), 2)), fsm.SearchLevel)
+	tx := txAt(treeAfter(committed, Set(cardPath("a", "column"), 2)), protocol.SearchLevel)
 	tx.committed = committed.Revision()
 	_, _ = searchedCards.FindIn(tx, inColumn(1))
 	if !tx.needsCommitted {
@@ -189,9 +190,9 @@ func TestSearchDoesNotFollowPendingWrites(t *testing.T) {
 
 func TestMoreSearchesThanConditionsDependOnTheWholeMap(t *testing.T) {
 	base := treeAfter(tree.New(), Put(cardPath("a"), searchedCard{Column: -1}), Put(tree.Path{"other"}, 1))
-	tx := txAt(base, fsm.SearchLevel)
+	tx := txAt(base, protocol.SearchLevel)
 	tx.Get(tree.Path{"other"})
-	for column := range fsm.MaxOperations {
+	for column := range protocol.MaxOperations {
 		_, _ = searchedCards.FindIn(tx, inColumn(column))
 	}
 	if !commitsOn(t, tx, base) {

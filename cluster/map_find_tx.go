@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"example.com/gstate/cluster/internal/writes/readset"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -59,12 +59,12 @@ func (m mapHandle) addReads(tx *Tx, view *tree.Tree, query tree.Query, subtrees 
 		}
 	}
 	for _, path := range readset.Fewest(subtrees) {
-		tx.readItem(path, fsm.CondUnmodified)
+		tx.readItem(path, protocol.CondUnmodified)
 	}
 }
 
 // maxSearchWork leaves the rest of a command's work to Tx.Query, which has no other way to be validated.
-const maxSearchWork = fsm.MaxQueryWork / 2
+const maxSearchWork = protocol.MaxQueryWork / 2
 
 // readSearch adds the result that a query from tree.FindReads has on view to the read set. It adds nothing
 // and reports false if the members cannot validate that result.
@@ -82,19 +82,19 @@ func (tx *Tx) readSearch(query tree.Query, view *tree.Tree) bool {
 		query = inputs.Windows[0].Wider // the query has one selection
 	}
 	// The name differs from those of Tx.Query, which replaces its entries.
-	key := readKey{fsm.CondResult, "find " + query.String()}
+	key := readKey{protocol.CondResult, "find " + query.String()}
 	if _, known := tx.reads[key]; !known {
 		left := maxSearchWork - tx.searchWork
 		value, exists, err := tx.base.Edit().EvalBounded(query, &left)
 		tx.searchWork = maxSearchWork - left
-		c := fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(value, exists)}
+		c := protocol.Condition{Kind: protocol.CondResult, Query: query, Sum: protocol.SumResult(value, exists)}
 		if err != nil || c.Validate() != nil {
 			return false
 		}
 		tx.remember(key, c)
 	}
 	for _, path := range inputs.Subtrees {
-		tx.readBase(path, fsm.CondUnmodified)
+		tx.readBase(path, protocol.CondUnmodified)
 	}
 	return true
 }

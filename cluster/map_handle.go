@@ -6,7 +6,7 @@ import (
 	"reflect"
 
 	"example.com/gstate/cluster/internal/resources/load"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -44,7 +44,7 @@ func (m mapHandle) get(key string) (*tree.Tree, tree.Item, error) {
 }
 
 func (m mapHandle) create(ctx context.Context, typ reflect.Type, value any, conditions []Condition) (key string, revision uint64, err error) {
-	result, err := m.whole().apply(ctx, m.whole().ops(fsm.OpCreate, typ, value, conditions))
+	result, err := m.whole().apply(ctx, m.whole().ops(protocol.OpCreate, typ, value, conditions))
 	return result.Value(0).Str(), result.Revision, err
 }
 

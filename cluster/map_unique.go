@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -158,12 +158,12 @@ func uniqueError(tx *Tx, write Op, cause error) error {
 }
 
 // check fails if write would give its entry the tuple of another. It adds the reason for its result to the read set.
-func (u *uniqueRules) check(tx *Tx, tuple tree.Tuple, write fsm.Operation) error {
+func (u *uniqueRules) check(tx *Tx, tuple tree.Tuple, write protocol.Operation) error {
 	var own tree.Item
-	if write.Kind != fsm.OpCreate {
+	if write.Kind != protocol.OpCreate {
 		own, _ = tx.draft.Get(write.Path)
 	}
-	if write.Kind == fsm.OpInsert && own.Exists() {
+	if write.Kind == protocol.OpInsert && own.Exists() {
 		return nil // the write fails with ErrExists, which the caller of a repeated Insert must see
 	}
 	where, applies, err := tuple.Matching(write.Value)
@@ -172,7 +172,7 @@ func (u *uniqueRules) check(tx *Tx, tuple tree.Tuple, write fsm.Operation) error
 	}
 	unchanged := tuple.MatchedAt(own, where)
 	for _, field := range unchanged {
-		tx.readItem(slices.Concat(write.Path, field), fsm.CondUnmodified)
+		tx.readItem(slices.Concat(write.Path, field), protocol.CondUnmodified)
 	}
 	if len(unchanged) > 0 {
 		return nil
@@ -190,8 +190,8 @@ func (u *uniqueRules) check(tx *Tx, tuple tree.Tuple, write fsm.Operation) error
 	if !taken {
 		return nil
 	}
-	if write.Kind != fsm.OpCreate { // a stale view may lack an earlier write of this entry
-		tx.readItem(write.Path, fsm.CondUnmodified)
+	if write.Kind != protocol.OpCreate { // a stale view may lack an earlier write of this entry
+		tx.readItem(write.Path, protocol.CondUnmodified)
 	}
 	return duplicateError(tuple.Names())
 }

@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/cluster/internal/membership/bootstrap"
 	"example.com/gstate/cluster/internal/membership/reconfig"
 	"example.com/gstate/cluster/internal/shared/peer"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/memnet"
 )
@@ -51,7 +51,7 @@ func encoded(t *testing.T, message any) []byte {
 // FuzzRequestOfAMember sends arbitrary requests of any kind to a leader, which must keep running.
 func FuzzRequestOfAMember(f *testing.F) {
 	for kind, body := range map[transport.Kind][]byte{
-		peer.KindForward: fsm.AppendList(nil, [][]byte{fsm.EncodeTick(1)}), peer.KindReadIndex: nil, peer.KindTerm: nil, peer.KindCommitted: peer.EncodeNumbers(1, 1),
+		peer.KindForward: protocol.AppendList(nil, [][]byte{protocol.EncodeTick(1)}), peer.KindReadIndex: nil, peer.KindTerm: nil, peer.KindCommitted: peer.EncodeNumbers(1, 1),
 		peer.KindLevel: nil, peer.KindCheckpoint: nil, peer.KindProgress: nil, peer.KindMember: []byte("a:1"), peer.KindReport: nil, peer.KindHasLog: nil,
 		peer.KindChange: []byte(`{"action":"add","member":"b","address":"b:1","empty":true}`), peer.KindInstance: []byte("a"), peer.KindLeaderSilent: peer.EncodeNumbers(2, 1, 1),
 		peer.KindReadInTerm: peer.EncodeNumbers(2), peer.KindFailover: peer.EncodeNumbers(1, 1), peer.KindJoin: []byte(`{"cluster":"gstate","id":"b","address":"b:1","token":"t"}`),

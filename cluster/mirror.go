@@ -23,7 +23,7 @@ import (
 	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/writes/outbox"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/opening"
 	"example.com/gstate/internal/setting"
 	"example.com/gstate/transport"
@@ -108,7 +108,7 @@ type mirrorPart struct {
 }
 
 // startMirror makes n a running mirror, and waits until it is ready. After an error nothing is left running.
-func startMirror(ctx context.Context, n *Node, known fsm.Level) error {
+func startMirror(ctx context.Context, n *Node, known protocol.Level) error {
 	cfg := n.cfg
 	n.tasks.Subject, n.bootID = "mirror", new(bootid.Store)
 	link, err := transport.OpenMirror(transport.MirrorConfig{
@@ -137,7 +137,7 @@ func startMirror(ctx context.Context, n *Node, known fsm.Level) error {
 }
 
 // assemble builds the components of a follower, except that every request goes through the followed member.
-func (n *mirrorPart) assemble(known fsm.Level) {
+func (n *mirrorPart) assemble(known protocol.Level) {
 	cfg, machine := n.cfg, n.newMachine(known, n.publish)
 	n.members = membership.NewView(nil, new(raftstate.Ref))
 	n.leaders = leadership.NewTracker(leadership.Options{
@@ -198,7 +198,7 @@ func (n *mirrorPart) changeMember(context.Context, reconfig.Change) error {
 	return mirror.ErrMembership
 }
 
-func (n *mirrorPart) checkWrite(command fsm.Transaction) error {
+func (n *mirrorPart) checkWrite(command protocol.Transaction) error {
 	if command.SetsVoters() || command.SetsLeaderZones() {
 		return mirror.ErrMembership
 	}

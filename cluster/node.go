@@ -37,6 +37,7 @@ import (
 	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/cluster/internal/writes/turns"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/logqueue"
 	"example.com/gstate/internal/opening"
 )
@@ -131,7 +132,7 @@ type part interface {
 	// caughtUp is called after the node has applied all entries that were committed before its start.
 	caughtUp() error
 	// checkWrite returns the reason that the node may not send a command, or nil.
-	checkWrite(fsm.Transaction) error
+	checkWrite(protocol.Transaction) error
 	changeMember(context.Context, reconfig.Change) error
 	// leave removes the node from the cluster for good. Its error is an *Error.
 	leave(context.Context) error
@@ -180,10 +181,12 @@ type part interface {
 // [ErrRemoved], [ErrDiverged], [ErrPeersMismatch] or the cause of ctx, or comes from
 // the operating system. Joining can also fail with [ErrJoinDenied], [ErrExists] or
 // [ErrLevel].
-func Open(ctx context.Context, cfg Config) (*Node, error) { return openAt(ctx, cfg, fsm.KnownLevel) }
+func Open(ctx context.Context, cfg Config) (*Node, error) {
+	return openAt(ctx, cfg, protocol.KnownLevel)
+}
 
 // openAt is like Open for a node that supports feature levels up to known.
-func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
+func openAt(ctx context.Context, cfg Config, known protocol.Level) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -221,10 +224,10 @@ func newNode(cfg Config) *Node {
 
 // newMachine returns the node's state machine, and builds the components that read its state.
 // The machine calls publish on the apply goroutine, which must call Node.publish.
-func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine {
+func (n *Node) newMachine(known protocol.Level, publish func(fsm.State)) *fsm.Machine {
 	machine := fsm.NewAt(known, publish)
 	shares := n.cfg.shares()
-	machine.OnFailedCondition(func(c fsm.Condition) { n.contended.Mark(turns.KeyOf(c)) })
+	machine.OnFailedCondition(func(c protocol.Condition) { n.contended.Mark(turns.KeyOf(c)) })
 	machine.OnDroppedLeave(func(err error) { n.droppedLeaves.report(n.log, err) })
 	machine.LimitChanges(shares.AppliedChanges)
 	if !n.cfg.NoHistory && !n.cfg.Mirror {

@@ -21,7 +21,7 @@ import (
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/transport"
 )
 
@@ -60,7 +60,7 @@ type memberPart struct {
 }
 
 // startMember makes n a running member. After an error nothing is left running.
-func startMember(ctx context.Context, n *Node, known fsm.Level) error {
+func startMember(ctx context.Context, n *Node, known protocol.Level) error {
 	o, cfg := newOpener(n, known), n.cfg
 	if err := o.open(ctx); err != nil {
 		return errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), o.tasks.Stop())
@@ -104,10 +104,10 @@ func (n *memberPart) recordLog() error {
 	return n.identity.Update(func(i *datadir.Identity) { i.Bootstrapped, i.Rejoins = true, false })
 }
 
-func (n *memberPart) memberID() string                 { return n.cfg.ID }
-func (n *memberPart) initialMembers() []string         { return n.identity.Initial().Members }
-func (n *memberPart) checkWrite(fsm.Transaction) error { return nil }
-func (n *memberPart) stepDown()                        { n.reconfig.StepDown() }
+func (n *memberPart) memberID() string                      { return n.cfg.ID }
+func (n *memberPart) initialMembers() []string              { return n.identity.Initial().Members }
+func (n *memberPart) checkWrite(protocol.Transaction) error { return nil }
+func (n *memberPart) stepDown()                             { n.reconfig.StepDown() }
 
 func (n *memberPart) caughtUp() error {
 	if n.copies != nil {

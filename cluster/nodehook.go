@@ -8,7 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/cluster/internal/shared/nodehook"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -39,7 +39,7 @@ type internalMethods interface {
 	// Unlike [Node.QuotaPatterns], it visits no matches.
 	QuotaWithin(tree.Path) (pattern string, found bool)
 	// RemovePlain is like [Remove], but fails with [ErrConflict] if CheckNoLifetimes would fail when the write is
-	// applied. Below fsm.ProtectLevel it is Remove.
+	// applied. Below protocol.ProtectLevel it is Remove.
 	RemovePlain(tree.Path) Op
 	// Imported returns op as a part of an import: a put or a replace deletes the queues and ID generators that it omits.
 	Imported(op Op) Op
@@ -90,13 +90,13 @@ func (m internals) QuotaWithin(path tree.Path) (pattern string, found bool) {
 
 func (internals) RemovePlain(path tree.Path) Op {
 	op := Remove(path)
-	op.operation.Spares = fsm.SpareLifetimes
+	op.operation.Spares = protocol.SpareLifetimes
 	return op
 }
 
 func (internals) Imported(op Op) Op {
-	if op.operation.Kind == fsm.OpPut || op.operation.Kind == fsm.OpReplace {
-		op.operation.Keeps = fsm.KeepNothing
+	if op.operation.Kind == protocol.OpPut || op.operation.Kind == protocol.OpReplace {
+		op.operation.Keeps = protocol.KeepNothing
 	}
 	return op
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -39,7 +39,7 @@ func Once(marker tree.Path, ops ...Op) []Op {
 // the read set, so no prediction is needed. Dropped operations keep their positions as updates that change nothing.
 func (tx *Tx) resolveOnce(ops []Op) []Op {
 	first := ops[0]
-	tx.readItem(first.operation.Path, fsm.CondUnmodified)
+	tx.readItem(first.operation.Path, protocol.CondUnmodified)
 	if _, exists := tx.draft.Get(first.operation.Path); !exists {
 		return ops
 	}

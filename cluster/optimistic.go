@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/cluster/internal/writes/turns"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
@@ -134,7 +135,7 @@ func (c *optimisticCall) attempt(ctx context.Context) (_ Result, done bool, _ er
 		return c.confirm(ctx, tx, failure)
 	}
 	for i := range tx.ops {
-		if o := &tx.ops[i]; o.Kind != fsm.OpDeclare && !o.OfWritten() {
+		if o := &tx.ops[i]; o.Kind != protocol.OpDeclare && !o.OfWritten() {
 			c.contended = c.node.contended.AppendChanged(c.contended, o.Path, tx.base, tx.draft)
 		}
 	}
@@ -188,7 +189,7 @@ func (c *optimisticCall) submit(ctx context.Context, tx *Tx, after *fsm.Draft) (
 	if c.slot != nil {
 		ctx = c.slot.Write(ctx, after.Tree(), tx.readKeys())
 	}
-	command := fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops}
+	command := protocol.Transaction{Conditions: tx.conditions(), Operations: tx.ops}
 	answer, err := c.node.send(ctx, &prepare.Write{Command: command, Declarations: tx.declared})
 	if tx.followsPending() && isRefusal(err) {
 		c.next.First = true // the write may be invalid only because of data that is never committed
@@ -202,10 +203,10 @@ func (c *optimisticCall) submit(ctx context.Context, tx *Tx, after *fsm.Draft) (
 	// view does not know. Nor does it know lifetimes, recipes and all limits, and a retry
 	// would only be refused for them again.
 	at := int(answer.At) - 1
-	overLimit := answer.Code == fsm.CodeQuota || answer.Code == fsm.CodeTooLarge && (len(answer.Results) > 0 || at < len(command.Conditions))
-	unforeseeable := overLimit || answer.Code == fsm.CodeRecipeInUse || answer.Code == fsm.CodeInArray
+	overLimit := answer.Code == protocol.CodeQuota || answer.Code == protocol.CodeTooLarge && (len(answer.Results) > 0 || at < len(command.Conditions))
+	unforeseeable := overLimit || answer.Code == protocol.CodeRecipeInUse || answer.Code == protocol.CodeInArray
 	switch stale := at >= 0 && !unforeseeable; {
-	case answer.Code == fsm.CodeOK:
+	case answer.Code == protocol.CodeOK:
 	case stale && (tx.followsPending() || c.node.Tree().Revision() != tx.committed):
 		if c.next.Reads = tx.conflictKeys(); at < len(command.Conditions) {
 			c.contended = append(c.contended, turns.KeyOf(command.Conditions[at]))

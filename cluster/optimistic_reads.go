@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster/internal/writes/readset"
 	"example.com/gstate/cluster/internal/writes/turns"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -17,18 +18,18 @@ import (
 
 // readKey deduplicates the read set.
 type readKey struct {
-	kind  fsm.ConditionKind
+	kind  protocol.ConditionKind
 	where string
 }
 
 // readCondition adds what an operation's condition examines to the read set.
-func (tx *Tx) readCondition(c fsm.Condition) {
+func (tx *Tx) readCondition(c protocol.Condition) {
 	switch {
 	case tx.followsPending():
 		// Such an attempt counts only if it writes, and its conditions precede its writes. So the cluster can
 		// evaluate the condition itself, with the real revisions.
 		tx.remember(readKey{where: strconv.Itoa(len(tx.order))}, c)
-	case c.Kind == fsm.CondResult:
+	case c.Kind == protocol.CondResult:
 		tx.Query(c.Query)
 	default:
 		tx.sawFuture = tx.sawFuture || c.Revision > tx.committed
@@ -37,69 +38,69 @@ func (tx *Tx) readCondition(c fsm.Condition) {
 }
 
 // readKindOf returns the weakest kind of read that determines the result of a condition.
-func readKindOf(kind fsm.ConditionKind) fsm.ConditionKind {
+func readKindOf(kind protocol.ConditionKind) protocol.ConditionKind {
 	switch kind {
-	case fsm.CondExists, fsm.CondMissing:
-		return fsm.CondExists
-	case fsm.CondItemUnmodified, fsm.CondHeld:
+	case protocol.CondExists, protocol.CondMissing:
+		return protocol.CondExists
+	case protocol.CondItemUnmodified, protocol.CondHeld:
 		return kind
 	}
-	return fsm.CondUnmodified
+	return protocol.CondUnmodified
 }
 
 // readFailure adds what can have made an operation fail to the read set.
-func (tx *Tx) readFailure(o fsm.Operation, err error) {
-	tx.readItem(o.Path, fsm.CondUnmodified)
-	if o.Kind == fsm.OpKeepWhile {
-		tx.readItem(o.Keeper, fsm.CondItemUnmodified)
+func (tx *Tx) readFailure(o protocol.Operation, err error) {
+	tx.readItem(o.Path, protocol.CondUnmodified)
+	if o.Kind == protocol.OpKeepWhile {
+		tx.readItem(o.Keeper, protocol.CondItemUnmodified)
 	}
 	if !errors.Is(err, ErrWrongKind) && !errors.Is(err, ErrInvalid) {
 		return
 	}
 	for n := range o.Path {
 		if ancestor, exists := tx.draft.Get(o.Path[:n]); exists && ancestor.Kind() != tree.Object {
-			tx.readItem(o.Path[:n], fsm.CondUnmodified)
+			tx.readItem(o.Path[:n], protocol.CondUnmodified)
 			return
 		}
 	}
 }
 
 // readItem adds the item at path, or its absence, to the read set.
-func (tx *Tx) readItem(path tree.Path, kind fsm.ConditionKind) {
+func (tx *Tx) readItem(path tree.Path, kind protocol.ConditionKind) {
 	for _, array := range tx.moving {
 		if path.HasPrefix(array) {
-			tx.readBase(array, fsm.CondUnmodified)
+			tx.readBase(array, protocol.CondUnmodified)
 		}
 	}
-	if kind != fsm.CondUnmodified && (tx.mayBeKept(path) || kind == fsm.CondItemUnmodified && tx.keeping[path.String()]) {
-		kind = fsm.CondUnmodified
+	if kind != protocol.CondUnmodified && (tx.mayBeKept(path) || kind == protocol.CondItemUnmodified && tx.keeping[path.String()]) {
+		kind = protocol.CondUnmodified
 	}
 	tx.readBase(path, kind)
 }
 
 // readBase adds one item of the base tree to the read set.
-func (tx *Tx) readBase(path tree.Path, kind fsm.ConditionKind) {
+func (tx *Tx) readBase(path tree.Path, kind protocol.ConditionKind) {
 	path = slices.Clone(path)
-	c := fsm.Condition{Kind: kind, Path: path, Revision: tx.committed}
+	c := protocol.Condition{Kind: kind, Path: path, Revision: tx.committed}
 	if item, exists := tx.base.Get(path); !exists {
-		c = fsm.Condition{Kind: fsm.CondMissing, Path: path}
+		c = protocol.Condition{Kind: protocol.CondMissing, Path: path}
 	} else if tx.followsPending() {
 		tx.readPending(path, item)
 		return
-	} else if kind == fsm.CondHeld {
+	} else if kind == protocol.CondHeld {
 		c.Revision = item.Created()
 	}
 	tx.remember(readKey{c.Kind, path.String()}, c)
 }
 
 // maxComparedWork limits what every replica hashes for an update that follows a pending one.
-const maxComparedWork = fsm.MaxQueryWork / 64
+const maxComparedWork = protocol.MaxQueryWork / 64
 
 // readPending adds an item that a pending update has changed to the read set. The item's revision is not
 // known yet, so the condition compares its value.
 func (tx *Tx) readPending(path tree.Path, item tree.Item) {
 	query := tree.Subtree(path)
-	key := readKey{fsm.CondResult, query.String()}
+	key := readKey{protocol.CondResult, query.String()}
 	if _, known := tx.reads[key]; known {
 		return
 	}
@@ -108,12 +109,12 @@ func (tx *Tx) readPending(path tree.Path, item tree.Item) {
 		tx.needsCommitted = true
 		return
 	}
-	tx.remember(key, fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(value, true)})
+	tx.remember(key, protocol.Condition{Kind: protocol.CondResult, Query: query, Sum: protocol.SumResult(value, true)})
 }
 
 // readResult adds the result of query on the base tree to the read set, unless that has an entry of this name.
 func (tx *Tx) readResult(name string, query tree.Query) error {
-	if _, known := tx.reads[readKey{fsm.CondResult, name}]; known {
+	if _, known := tx.reads[readKey{protocol.CondResult, name}]; known {
 		return nil
 	}
 	return tx.replaceResult(name, query)
@@ -121,9 +122,9 @@ func (tx *Tx) readResult(name string, query tree.Query) error {
 
 // replaceResult is like readResult, but replaces the entry.
 func (tx *Tx) replaceResult(name string, query tree.Query) error {
-	value, exists, err := fsm.NewView(tx.base).EvalWithin(query, fsm.MaxQueryWork)
+	value, exists, err := fsm.NewView(tx.base).EvalWithin(query, protocol.MaxQueryWork)
 	if err == nil {
-		tx.remember(readKey{fsm.CondResult, name}, fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(value, exists)})
+		tx.remember(readKey{protocol.CondResult, name}, protocol.Condition{Kind: protocol.CondResult, Query: query, Sum: protocol.SumResult(value, exists)})
 	}
 	return err
 }
@@ -135,17 +136,17 @@ func (tx *Tx) readQueryInputs(query tree.Query) {
 	}
 	inputs := readset.Of(query, tx.base, tx.draft.Tree(), tx.changes)
 	for _, path := range inputs.Subtrees {
-		tx.readBase(path, fsm.CondUnmodified)
+		tx.readBase(path, protocol.CondUnmodified)
 	}
 	for _, w := range inputs.Windows {
 		// The wider result determines the narrower ones, so a query in a loop costs the members one evaluation.
 		if tx.replaceResult(w.Of.String(), w.Wider) != nil {
-			tx.readBase(w.Of.Path(), fsm.CondUnmodified)
+			tx.readBase(w.Of.Path(), protocol.CondUnmodified)
 		}
 	}
 }
 
-func (tx *Tx) remember(key readKey, c fsm.Condition) {
+func (tx *Tx) remember(key readKey, c protocol.Condition) {
 	if err := c.Validate(); err != nil {
 		tx.err = errors.Join(tx.err, err)
 		return
@@ -163,8 +164,8 @@ func (tx *Tx) applyTo(later *tree.Tree) (*fsm.Draft, bool) {
 	if later == tx.base {
 		return tx.draft, true
 	}
-	view, writes := fsm.NewView(later), fsm.Transaction{Operations: tx.ops}
-	return view, view.Hold(tx.conditions()) && (len(tx.ops) == 0 || writes.Validate() == nil && view.Apply(writes).Code == fsm.CodeOK)
+	view, writes := fsm.NewView(later), protocol.Transaction{Operations: tx.ops}
+	return view, view.Hold(tx.conditions()) && (len(tx.ops) == 0 || writes.Validate() == nil && view.Apply(writes).Code == protocol.CodeOK)
 }
 
 // repeatsOn reports whether an attempt that writes nothing would have learned the same from now. That includes
@@ -185,8 +186,8 @@ func (tx *Tx) refuses(d prepare.Declaration) bool {
 }
 
 // conditions returns the read set as conditions, in order.
-func (tx *Tx) conditions() []fsm.Condition {
-	conditions := make([]fsm.Condition, len(tx.order))
+func (tx *Tx) conditions() []protocol.Condition {
+	conditions := make([]protocol.Condition, len(tx.order))
 	for i, key := range tx.order {
 		conditions[i] = tx.reads[key]
 	}
@@ -206,10 +207,10 @@ func (tx *Tx) readKeys() []tree.Path {
 // because most writes among the queried items leave a result unchanged, and the conditions that only a deletion fails.
 func (tx *Tx) conflictKeys() (keys []tree.Path) {
 	for _, key := range tx.order {
-		if key.kind == fsm.CondExists || key.kind == fsm.CondHeld {
+		if key.kind == protocol.CondExists || key.kind == protocol.CondHeld {
 			continue
 		}
-		if key.kind != fsm.CondResult && key.kind != fsm.CondSearched || tx.followsPending() {
+		if key.kind != protocol.CondResult && key.kind != protocol.CondSearched || tx.followsPending() {
 			keys = append(keys, turns.KeyOf(tx.reads[key]))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"example.com/gstate/cluster/internal/writes/record"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -15,7 +16,7 @@ func (tx *Tx) getRecord(path tree.Path, typ reflect.Type) (_ record.Record, exis
 	r := record.Writable(item, typ, tx.state().Level)
 	base, _ := tx.base.Get(path)
 	if !r.Partial || !fsm.IsRecord(base) || tx.followsPending() || slices.ContainsFunc(tx.moving, path.HasPrefix) || tx.mayBeKept(path) {
-		tx.readItem(path, fsm.CondUnmodified)
+		tx.readItem(path, protocol.CondUnmodified)
 		return r, exists
 	}
 	c := r.Unmodified(slices.Clone(path), base, tx.committed)
@@ -31,9 +32,9 @@ func putRecord(path tree.Path, r record.Record, value tree.Value) Op {
 }
 
 // noteKeeping prepares the view for a put that keeps items.
-func (tx *Tx) noteKeeping(put *fsm.Operation) {
+func (tx *Tx) noteKeeping(put *protocol.Operation) {
 	tx.draft.FollowRecipes(tx.state())
-	if put.Keeps == fsm.KeepOthers { // what it keeps does not depend on the content
+	if put.Keeps == protocol.KeepOthers { // what it keeps does not depend on the content
 		return
 	}
 	if tx.keeping == nil {

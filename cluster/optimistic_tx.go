@@ -8,6 +8,7 @@ import (
 	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/cluster/internal/writes/readset"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -27,12 +28,12 @@ type Tx struct {
 	sawFuture bool
 	// state returns the node's current state, which unlike base has the declarations.
 	state func() fsm.State
-	ops   []fsm.Operation
+	ops   []protocol.Operation
 	// declared has the declarations among ops.
 	declared []prepare.Declaration
 	// written is the path in the view that the last operation wrote.
 	written tree.Path
-	reads   map[readKey]fsm.Condition
+	reads   map[readKey]protocol.Condition
 	order   []readKey
 	// changes has the operations with the paths to which they applied in the view.
 	changes []readset.Write
@@ -43,7 +44,7 @@ type Tx struct {
 	keeping map[string]bool
 	// searchWork is the query work that Map.FindIn has spent.
 	searchWork int
-	// searchBytes is the size of the conditions of the kind fsm.CondSearched.
+	// searchBytes is the size of the conditions of the kind protocol.CondSearched.
 	searchBytes searchBytes
 	// entries has the written entries of each searched map, by the text of its path.
 	entries map[string]*readset.Entries
@@ -52,7 +53,7 @@ type Tx struct {
 }
 
 func newTx(base *tree.Tree, committed uint64, state func() fsm.State) *Tx {
-	return &Tx{base: base, committed: committed, state: state, draft: fsm.NewView(base), reads: make(map[readKey]fsm.Condition)}
+	return &Tx{base: base, committed: committed, state: state, draft: fsm.NewView(base), reads: make(map[readKey]protocol.Condition)}
 }
 
 // Revision returns the revision of the tree on which this attempt started.
@@ -64,7 +65,7 @@ func (tx *Tx) followsPending() bool { return tx.base.Revision() != tx.committed 
 // Get returns the value at path and whether it exists. It adds the whole subtree,
 // or its absence, to the read set.
 func (tx *Tx) Get(path tree.Path) (tree.Value, bool) {
-	tx.readItem(path, fsm.CondUnmodified)
+	tx.readItem(path, protocol.CondUnmodified)
 	item, ok := tx.draft.Get(path)
 	return item.Value(), ok
 }
@@ -73,7 +74,7 @@ func (tx *Tx) Get(path tree.Path) (tree.Value, bool) {
 // the item does not exist. Adding or removing a child conflicts with this read, but
 // changing a child's contents does not.
 func (tx *Tx) Keys(path tree.Path) []string {
-	tx.readItem(path, fsm.CondItemUnmodified)
+	tx.readItem(path, protocol.CondItemUnmodified)
 	item, _ := tx.draft.Get(path)
 	keys := make([]string, 0, item.Len())
 	for key := range item.Children() {
@@ -106,7 +107,7 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 		return tree.Value{}, false
 	}
 	for _, array := range tx.moving {
-		tx.readBase(array, fsm.CondUnmodified)
+		tx.readBase(array, protocol.CondUnmodified)
 	}
 	// The members know no Go types, so they compare the whole entries.
 	stored := query.Untyped()
@@ -220,7 +221,7 @@ func (tx *Tx) do(op Op) error {
 func (tx *Tx) declare(op Op) error {
 	d, state := op.declaration, tx.state()
 	if _, err := d.resolve(&state); err != nil && !d.Optional {
-		tx.readBase(d.Path, fsm.CondUnmodified)
+		tx.readBase(d.Path, protocol.CondUnmodified)
 		return d.refused(&state, err)
 	}
 	tx.ops, tx.declared = append(tx.ops, op.operation), append(tx.declared, d)
@@ -228,12 +229,12 @@ func (tx *Tx) declare(op Op) error {
 }
 
 // note records the effect of an applied operation on later reads and on Written.
-func (tx *Tx) note(operation fsm.Operation, result Result) {
+func (tx *Tx) note(operation protocol.Operation, result Result) {
 	tx.written = operation.Path
 	switch operation.Kind {
-	case fsm.OpCreate:
+	case protocol.OpCreate:
 		tx.written = operation.Path.Child(result.Value(0).Str())
-	case fsm.OpAppend, fsm.OpUnion, fsm.OpDifference, fsm.OpRemoveAt:
+	case protocol.OpAppend, protocol.OpUnion, protocol.OpDifference, protocol.OpRemoveAt:
 		tx.moving = append(tx.moving, operation.Path)
 	}
 	tx.changes = append(tx.changes, readset.Write{Kind: operation.Kind, Path: tx.written, Value: operation.Value, Keeps: operation.Keeps.Any()})

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster/internal/queuelayout"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -20,7 +20,7 @@ func storedMemory(ops []Op) (memory int64) {
 	for _, op := range ops {
 		o := op.operation
 		isTimes := o.Value.Kind() == tree.Bytes && len(o.Path) > 0 && o.Path[len(o.Path)-1] == queuelayout.Times
-		if o.Kind.CarriesValue() && o.Kind != fsm.OpDeclare && !isTimes {
+		if o.Kind.CarriesValue() && o.Kind != protocol.OpDeclare && !isTimes {
 			memory += o.Value.UnpackedMemoryAt("")
 		}
 	}
@@ -36,7 +36,7 @@ func putsTask(ops []Op) bool {
 		}
 		tasks, sequences := d.Path.Child(queuelayout.Tasks), d.Path.Child(queuelayout.SequenceTasks)
 		if slices.ContainsFunc(ops, func(op Op) bool {
-			return op.operation.Kind == fsm.OpCreate && (op.operation.Path.Equal(tasks) || op.operation.Path.HasPrefix(sequences))
+			return op.operation.Kind == protocol.OpCreate && (op.operation.Path.Equal(tasks) || op.operation.Path.HasPrefix(sequences))
 		}) {
 			return true
 		}

@@ -6,6 +6,7 @@ import (
 
 	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -27,7 +28,7 @@ func admitsIdleQueue(state fsm.State, path tree.Path) bool {
 		stored, _ := state.Declared(path)
 		return item.Kind() == tree.Object && !stored.Path.Equal(path)
 	}
-	return state.CheckDeclare(fsm.Declare{Declaration: queueDeclaration(path)}) == nil
+	return state.CheckDeclare(protocol.Declare{Declaration: queueDeclaration(path)}) == nil
 }
 
 // idleQueues returns the idle queues among those that have workers, which are given by the text of their paths.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -29,7 +30,7 @@ func SetQuotaPattern(pattern string, quota Quota) Op {
 	if err == nil && wildcards == 0 {
 		err = fmt.Errorf("%w: the pattern %.200q has no unquoted *; set the quota of a path instead", ErrInvalid, pattern)
 	}
-	return Op{operation: fsm.PathQuota{Path: path, Wildcards: wildcards, Quota: quota}.Operation(), err: err}
+	return Op{operation: protocol.PathQuota{Path: path, Wildcards: wildcards, Quota: quota}.Operation(), err: err}
 }
 
 // SetQuotaPattern sets a quota for each item that matches pattern, such as "tenants.*", or removes it if quota is

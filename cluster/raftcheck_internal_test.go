@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/storage"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/transport/memnet"
 )
 
@@ -35,7 +35,7 @@ func raftMessages() (messages [][]byte) {
 	keep := func(error) { messages = append(messages, bytes.Clone(wire.sent.Next(wire.sent.Len()))) }
 	members := raft.EncodeConfiguration(storage.BootstrapConfiguration([]string{"a", "b"}))
 	for _, entry := range []*raft.Log{
-		{Index: 2, Term: 9, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})},
+		{Index: 2, Term: 9, Data: protocol.EncodeEntry([][]byte{protocol.EncodeTick(1)})},
 		{Index: 2, Term: 9, Type: raft.LogConfiguration, Data: members},
 		{Index: 2, Term: 9, Type: raft.LogConfiguration, Data: members[:5]},
 		{Index: 2, Term: 9, Type: 77},

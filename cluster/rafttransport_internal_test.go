@@ -12,7 +12,7 @@ import (
 
 	"example.com/gstate/cluster/internal/raft/raftfsm"
 	"example.com/gstate/cluster/internal/storage"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/memnet"
 )
@@ -130,7 +130,7 @@ func TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor(t *testing.T) {
 			t.Fatal("it was not elected")
 		}
 		b.send(raft.AppendEntriesRequest{Term: 9})
-		refusal := a.member().raft.Apply(fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)}), 0).Error()
+		refusal := a.member().raft.Apply(protocol.EncodeEntry([][]byte{protocol.EncodeTick(1)}), 0).Error()
 		if index, term, err := a.member().stores.LastEntry(); term == 9 || err != nil || refusal != raft.ErrNotLeader {
 			t.Errorf("entry %d is of term %d (%v), and the write ended with %v", index, term, err, refusal)
 		}
@@ -194,7 +194,7 @@ func TestVoteIsNotStoredOnceItsTermHasALeader(t *testing.T) {
 
 func TestLateSnapshotTakesNoChangeOfTheMembersBack(t *testing.T) {
 	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
-		tick := &raft.Log{Index: 2, Term: 9, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})}
+		tick := &raft.Log{Index: 2, Term: 9, Data: protocol.EncodeEntry([][]byte{protocol.EncodeTick(1)})}
 		b.send(raft.AppendEntriesRequest{Term: 9, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{tick}, LeaderCommitIndex: 2})
 		taken := a.member().raft.Snapshot()
 		if err := taken.Error(); err != nil {
@@ -255,7 +255,7 @@ func (s *heldSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raf
 func TestOwnSnapshotDoesNotEndAfterANewerOneOfTheLeader(t *testing.T) {
 	store := &heldSnapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
 	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
-		tick := &raft.Log{Index: 2, Term: 8, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})}
+		tick := &raft.Log{Index: 2, Term: 8, Data: protocol.EncodeEntry([][]byte{protocol.EncodeTick(1)})}
 		b.send(raft.AppendEntriesRequest{Term: 8, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{tick}, LeaderCommitIndex: 2})
 		time.Sleep(a.cfg.SnapshotAge + raftfsm.SnapshotCheck)
 		b.halfSnapshot()

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/writes/codec"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -83,12 +83,12 @@ func (r Ref[T]) TTL() (left time.Duration, ok bool) { return r.item.node.Lease(r
 //
 // A removal has neither a value nor a TTL, so use Remove(ref.Path()) or Delete(ref.Path()).
 func (r Ref[T]) PutOps(value T, conditions ...Condition) []Op {
-	return r.item.unique.detached(r.item.ops(fsm.OpPut, reflect.TypeFor[T](), value, conditions))
+	return r.item.unique.detached(r.item.ops(protocol.OpPut, reflect.TypeFor[T](), value, conditions))
 }
 
 // InsertOps is like [Ref.PutOps], but the write fails with [ErrExists] if the item already exists.
 func (r Ref[T]) InsertOps(value T, conditions ...Condition) []Op {
-	return r.item.unique.detached(r.item.ops(fsm.OpInsert, reflect.TypeFor[T](), value, conditions))
+	return r.item.unique.detached(r.item.ops(protocol.OpInsert, reflect.TypeFor[T](), value, conditions))
 }
 
 // Read returns the value by a linearizable read, on a member or a mirror: it sees
@@ -169,7 +169,7 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 // Below feature level 10, a Put that keeps something counts as an operation for each field. In [OnLeave], or in a
 // [Transaction] with Else, the Put of a plain struct then always does, and deletes only the undeclared children that this node has.
 func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
-	return r.item.store(ctx, fsm.OpPut, reflect.TypeFor[T](), value, conditions)
+	return r.item.store(ctx, protocol.OpPut, reflect.TypeFor[T](), value, conditions)
 }
 
 // Overwrite is like [Ref.Put], but replaces the whole item, and so deletes the collections below it. Use it
@@ -182,13 +182,13 @@ func (r Ref[T]) Overwrite(ctx context.Context, value T, conditions ...Condition)
 // PutIn is like [Ref.Put], but runs as part of a transaction. It fails as
 // [Tx.Do] does.
 func (r Ref[T]) PutIn(tx *Tx, value T, conditions ...Condition) error {
-	return r.item.unique.do(tx, r.item.ops(fsm.OpPut, reflect.TypeFor[T](), value, conditions)...)
+	return r.item.unique.do(tx, r.item.ops(protocol.OpPut, reflect.TypeFor[T](), value, conditions)...)
 }
 
 // Insert creates the item, and fails with [ErrExists] if it already exists. It
 // blocks and returns as [Node.Insert] does.
 func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
-	return r.item.store(ctx, fsm.OpInsert, reflect.TypeFor[T](), value, conditions)
+	return r.item.store(ctx, protocol.OpInsert, reflect.TypeFor[T](), value, conditions)
 }
 
 // Update atomically replaces the value with the result of change, and returns the

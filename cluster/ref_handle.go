@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/cluster/internal/writes/preserve"
 	"example.com/gstate/cluster/internal/writes/record"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -86,7 +86,7 @@ func (h itemHandle) expire(ctx context.Context, ttl time.Duration, conditions []
 }
 
 // store applies the result of ops.
-func (h itemHandle) store(ctx context.Context, kind fsm.OperationKind, typ reflect.Type, value any, conditions []Condition) (uint64, error) {
+func (h itemHandle) store(ctx context.Context, kind protocol.OperationKind, typ reflect.Type, value any, conditions []Condition) (uint64, error) {
 	result, err := h.apply(ctx, h.ops(kind, typ, value, conditions))
 	return result.Revision, err
 }
@@ -101,21 +101,21 @@ func (h itemHandle) apply(ctx context.Context, ops []Op) (Result, error) {
 
 // overwrite is like store for a put that keeps nothing.
 func (h itemHandle) overwrite(ctx context.Context, typ reflect.Type, value any, conditions []Condition) (uint64, error) {
-	result, err := h.apply(ctx, h.withLease(h.encoded(fsm.OpPut, typ, value, conditions)))
+	result, err := h.apply(ctx, h.withLease(h.encoded(protocol.OpPut, typ, value, conditions)))
 	return result.Revision, err
 }
 
 // ops returns the write of value, which has the given type, followed by the handle's lease.
-func (h itemHandle) ops(kind fsm.OperationKind, typ reflect.Type, value any, conditions []Condition) []Op {
+func (h itemHandle) ops(kind protocol.OperationKind, typ reflect.Type, value any, conditions []Condition) []Op {
 	write := h.encoded(kind, typ, value, conditions)
-	if kind == fsm.OpPut {
+	if kind == protocol.OpPut {
 		record.KeepCollections(&write.operation, typ)
 	}
 	return h.withLease(write)
 }
 
 // encoded returns the operation that stores value, which has the given type.
-func (h itemHandle) encoded(kind fsm.OperationKind, typ reflect.Type, value any, conditions []Condition) Op {
+func (h itemHandle) encoded(kind protocol.OperationKind, typ reflect.Type, value any, conditions []Condition) Op {
 	write := bareOp(kind, h.path).If(conditions...)
 	write.operation.Value, write.err = codec.EncodeAs(typ, value)
 	write.err = cmp.Or(h.invalid, write.err)
@@ -168,12 +168,12 @@ func (h itemHandle) upsertIn(tx *Tx, typ codec.Type, change func(any, bool) (any
 	if exists {
 		return h.updateIn(tx, typ, func(value any) (any, error) { return change(value, true) }, conditions)
 	}
-	tx.readItem(h.path, fsm.CondUnmodified)
+	tx.readItem(h.path, protocol.CondUnmodified)
 	value, err := change(nil, false)
 	if err != nil {
 		return err
 	}
-	return h.unique.do(tx, h.ops(fsm.OpPut, typ.Reflect(), value, conditions)...)
+	return h.unique.do(tx, h.ops(protocol.OpPut, typ.Reflect(), value, conditions)...)
 }
 
 // watch passes the events of the item's subtree to yield.

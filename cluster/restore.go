@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // Restore replaces the cluster's state with a backup, if all conditions hold, and
@@ -55,7 +55,7 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
-	ctx = withAction(ctx, ownAction, fsm.ActionRestore, b.auditArguments())
+	ctx = withAction(ctx, ownAction, protocol.ActionRestore, b.auditArguments())
 	// b must not be used after this call, so that its memory is free while the restore is applied.
 	answer, err := n.restorer.Restore(ctx, b.contents(), progress, command.Conditions)
 	if err != nil {
@@ -66,7 +66,7 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 }
 
 // sendStaging implements restore.Stager.Send.
-func (n *Node) sendStaging(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
+func (n *Node) sendStaging(ctx context.Context, kind protocol.Kind, body []byte) (protocol.Answer, error) {
 	answer, err := n.outbox.Submit(ctx, kind, body)
 	if unknown, ok := errors.AsType[*UnknownOutcome](err); ok {
 		err = unknown.Err
@@ -75,7 +75,7 @@ func (n *Node) sendStaging(ctx context.Context, kind fsm.Kind, body []byte) (fsm
 }
 
 // stagingRejection implements restore.Stager.Rejection.
-func stagingRejection(answer fsm.Answer) error {
-	_, err := resultOf(answer, fsm.Transaction{})
+func stagingRejection(answer protocol.Answer) error {
+	_, err := resultOf(answer, protocol.Transaction{})
 	return errors.Unwrap(err)
 }

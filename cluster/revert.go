@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"example.com/gstate/cluster/internal/recovery/revert"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -127,7 +127,7 @@ func (n *Node) planRevert(ctx context.Context, path tree.Path, revision uint64, 
 	if _, err := n.Read(ctx); err != nil {
 		return nil, err
 	}
-	if err := n.levels.Await(ctx, fsm.MinLevel); err != nil {
+	if err := n.levels.Await(ctx, protocol.MinLevel); err != nil {
 		return failed(err)
 	}
 	p, err := n.reverter.Plan(ctx, path, revision, keep)
@@ -191,7 +191,7 @@ func (p *RevertPlan) Apply(ctx context.Context, conditions ...Condition) (uint64
 		guards = append(guards, Condition{condition: guard})
 	}
 	command, err := Transaction{If: append(guards, conditions...)}.command()
-	var answer fsm.Answer
+	var answer protocol.Answer
 	if err == nil {
 		ctx = withAction(ctx, ownAction, "history.revert", map[string]string{"path": plan.Path.String(), "revision": fmt.Sprint(plan.Past)})
 		answer, err = plan.Submit(ctx, &command)

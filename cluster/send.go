@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/ctxutil"
 )
 
@@ -31,7 +32,7 @@ const (
 // send prepares a write, submits it, and returns the response as if its command had been applied unchanged.
 //
 // The error is an *Error if a declaration has failed. Any other is the cause for which there is no response.
-func (n *Node) send(ctx context.Context, w *prepare.Write) (fsm.Answer, error) {
+func (n *Node) send(ctx context.Context, w *prepare.Write) (protocol.Answer, error) {
 	n.recordWrite(ctx, &w.Command)
 	if w.Plain(n.applied.Level()) {
 		return n.sendCommand(ctx, &w.Command)
@@ -40,34 +41,34 @@ func (n *Node) send(ctx context.Context, w *prepare.Write) (fsm.Answer, error) {
 }
 
 // prepareAndSend repeats a write while the response shows that it was prepared for an outdated state.
-func (n *Node) prepareAndSend(ctx context.Context, w *prepare.Write) (fsm.Answer, error) {
+func (n *Node) prepareAndSend(ctx context.Context, w *prepare.Write) (protocol.Answer, error) {
 	if err := w.Validate(n.applied.State()); err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
-	err := n.levels.Await(ctx, fsm.MinLevel) // the preparation depends on the level, which a starting node does not know
+	err := n.levels.Await(ctx, protocol.MinLevel) // the preparation depends on the level, which a starting node does not know
 	if err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	// A repeated request with an idempotency key must take the same steps, and a limit's rejection is not stored.
 	repeatable := len(w.Declarations) > 0 && idempotency.FromContext(ctx) == nil
 	for predictions, attempt, conflicts := 1, 1, 0; ; attempt++ {
 		prepared, err := n.prepareWrite(ctx, w)
 		if err != nil {
-			return fsm.Answer{}, err
+			return protocol.Answer{}, err
 		}
 		answer, err := n.sendCommand(ctx, &prepared.Command)
 		outdated := err == nil && prepared.Outdated(answer)
 		answer = prepared.Original(answer)
-		switch full := answer.Code == fsm.CodeQuota && repeatable; {
+		switch full := answer.Code == protocol.CodeQuota && repeatable; {
 		case outdated: // the caller has set no such condition, so only ctx ends the attempts
 			ctxutil.Sleep(ctx, rand.N(time.Millisecond<<min(conflicts, maxOutdatedDoublings)))
 			if ctx.Err() != nil {
-				return fsm.Answer{}, context.Cause(ctx)
+				return protocol.Answer{}, context.Cause(ctx)
 			}
 			conflicts, attempt = conflicts+1, attempt-1
 		case err == nil && predictions < maxOnceAttempts && w.Mispredicted(answer):
 			if err := w.Validate(n.applied.State()); err != nil { // other operations are skipped now
-				return fsm.Answer{}, err
+				return protocol.Answer{}, err
 			}
 			predictions, attempt, w.NoAdoption = predictions+1, 0, false
 		case err != nil || attempt == maxDeclareAttempts:
@@ -93,7 +94,7 @@ func (n *Node) prepareWrite(ctx context.Context, w *prepare.Write) (prepare.Prep
 }
 
 // Complete implements prepare.Declaration.
-func (d *declaration) Complete(state *fsm.State) (declare fsm.Declare, send bool, err error) {
+func (d *declaration) Complete(state *fsm.State) (declare protocol.Declare, send bool, err error) {
 	if declare, err = d.resolve(state); err != nil && !d.Optional {
 		return declare, false, d.refused(state, err)
 	}
@@ -107,16 +108,16 @@ var bodyBuffers = sync.Pool{New: func() any { return new([]byte) }}
 const pooledBodyBytes = 4 << 10
 
 // sendCommand encodes and submits a command without changing it.
-func (n *Node) sendCommand(ctx context.Context, command *fsm.Transaction) (fsm.Answer, error) {
+func (n *Node) sendCommand(ctx context.Context, command *protocol.Transaction) (protocol.Answer, error) {
 	buf := bodyBuffers.Get().(*[]byte)
-	body, err := fsm.EncodeBodyInto(*buf, *command)
+	body, err := protocol.EncodeBodyInto(*buf, *command)
 	if err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	if err := n.admit(ctx, *command); err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
-	answer, err := n.submit(ctx, fsm.KindApply, body)
+	answer, err := n.submit(ctx, protocol.KindApply, body)
 	if err == nil && cap(body) <= pooledBodyBytes { // after an error, the outbox may still have the body
 		*buf = body
 		bodyBuffers.Put(buf)

@@ -62,7 +62,7 @@ func (s *Setting[T]) Update(ctx context.Context, change func(T) (T, error), cond
 			return s.ref.failed("update", tx.committed, err)
 		}
 		put := putRecord(s.ref.path, stored, written)
-		if bad != nil && !stored.Partial { // below fsm.KeepLevel, stored has the collections and written does not
+		if bad != nil && !stored.Partial { // below protocol.KeepLevel, stored has the collections and written does not
 			record.KeepCollections(&put.operation, reflect.TypeFor[T]())
 		}
 		return tx.Do(put.If(conditions...))

@@ -4,12 +4,12 @@ import (
 	"context"
 
 	"example.com/gstate/cluster/internal/testhook"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 func init() {
-	testhook.OpenRelease = func(ctx context.Context, config any, known fsm.Level) (any, error) {
+	testhook.OpenRelease = func(ctx context.Context, config any, known protocol.Level) (any, error) {
 		return openAt(ctx, config.(Config), known)
 	}
 	testhook.MeasureDiskBy = func(config any, free func() uint64) {

@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -61,14 +62,14 @@ func (t Transaction) Try(on *tree.Tree) (*tree.Tree, Result, error) {
 	}
 	w.Declarations = nil // a tree has no declarations to complete them from
 	for {
-		prepared, err := w.For(&fsm.State{Tree: on, Level: fsm.KnownLevel})
+		prepared, err := w.For(&fsm.State{Tree: on, Level: protocol.KnownLevel})
 		if err == nil {
 			err = prepared.Command.Validate()
 		}
 		if err != nil {
 			return on, Result{}, writeError(w.Command.Operations, err)
 		}
-		for _, branch := range [...][]fsm.Operation{prepared.Command.Operations, prepared.Command.Else} {
+		for _, branch := range [...][]protocol.Operation{prepared.Command.Operations, prepared.Command.Else} {
 			for i, o := range branch {
 				if declare, ok := o.Declare(); ok {
 					declare.Optional = true
@@ -138,10 +139,10 @@ func (t Transaction) declarations() (declared []*declaration) {
 }
 
 // result is like resultOf for the transaction's command, and adds the error of [Condition.FailWith].
-func (t Transaction) result(answer fsm.Answer, command fsm.Transaction) (Result, error) {
+func (t Transaction) result(answer protocol.Answer, command protocol.Transaction) (Result, error) {
 	result, err := resultOf(answer, command)
 	at := int(answer.At) - 1
-	if failed, ok := err.(*Error); ok && at >= 0 && at < len(command.Conditions) && answer.Code != fsm.CodeTooLarge {
+	if failed, ok := err.(*Error); ok && at >= 0 && at < len(command.Conditions) && answer.Code != protocol.CodeTooLarge {
 		if failure := t.conditions()[at].failure; failure != nil {
 			failed.Err = fmt.Errorf("%w: %w", failure, failed.Err)
 		}
@@ -151,7 +152,7 @@ func (t Transaction) result(answer fsm.Answer, command fsm.Transaction) (Result,
 
 // command converts the transaction to its form in the log. The error lists the
 // values that could not be converted.
-func (t Transaction) command() (command fsm.Transaction, err error) {
+func (t Transaction) command() (command protocol.Transaction, err error) {
 	var problems []error
 	note := func(problem error) {
 		if problem != nil {

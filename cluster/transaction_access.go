@@ -3,7 +3,7 @@ package cluster
 import (
 	"slices"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -30,11 +30,11 @@ func (t Transaction) Access() (reads, writes []tree.Path) {
 }
 
 // addAccess appends the paths that o reads and writes, including those of its OnLeave operations.
-func addAccess(reads, writes []tree.Path, o fsm.Operation) ([]tree.Path, []tree.Path) {
+func addAccess(reads, writes []tree.Path, o protocol.Operation) ([]tree.Path, []tree.Path) {
 	if !o.OfWritten() {
 		writes = append(writes, o.Path)
 	}
-	if o.Kind == fsm.OpKeepWhile {
+	if o.Kind == protocol.OpKeepWhile {
 		reads = append(reads, o.Keeper)
 	}
 	for _, leave := range o.Leave {
@@ -44,9 +44,9 @@ func addAccess(reads, writes []tree.Path, o fsm.Operation) ([]tree.Path, []tree.
 }
 
 // readBy returns the root of the subtree that c reads.
-func readBy(c fsm.Condition) tree.Path {
+func readBy(c protocol.Condition) tree.Path {
 	switch {
-	case c.Kind != fsm.CondResult:
+	case c.Kind != protocol.CondResult:
 		return c.Path
 	case c.Query.String() == tree.Subtree(c.Query.Path()).String():
 		return c.Query.Path()
@@ -70,12 +70,12 @@ func (t Transaction) ProtectLeaves(mayWrite func(tree.Path) bool) Transaction {
 	return t
 }
 
-func protectLeaves(o *fsm.Operation, mayWrite func(tree.Path) bool) {
+func protectLeaves(o *protocol.Operation, mayWrite func(tree.Path) bool) {
 	o.Leave = slices.Clone(o.Leave)
 	for i := range o.Leave {
 		protectLeaves(&o.Leave[i], mayWrite)
 	}
-	if o.Kind != fsm.OpSet {
+	if o.Kind != protocol.OpSet {
 		return
 	}
 	for n := 1; n < min(len(o.Path), tree.MaxDepth) && !mayWrite(o.Path[:n:n]); n++ {

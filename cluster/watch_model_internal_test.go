@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/resources/load"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -23,14 +24,14 @@ type watchModel struct {
 func (m *watchModel) step() {
 	var commands [][]byte
 	for range 1 + m.random.IntN(5) {
-		var operations []fsm.Operation
+		var operations []protocol.Operation
 		for range 1 + m.random.IntN(2) {
 			operations = append(operations, m.operation())
 		}
 		commands = append(commands, m.Command(operations...))
 		draft := fsm.NewDraft(m.trees[len(m.trees)-1])
 		before := draft.Tree().Revision()
-		if draft.Apply(fsm.Transaction{Operations: operations}); draft.Tree().Revision() > before {
+		if draft.Apply(protocol.Transaction{Operations: operations}); draft.Tree().Revision() > before {
 			m.trees = append(m.trees, draft.Tree())
 		}
 	}
@@ -45,18 +46,18 @@ func (m *watchModel) path() tree.Path {
 	return path
 }
 
-func (m *watchModel) operation() fsm.Operation {
+func (m *watchModel) operation() protocol.Operation {
 	number := tree.IntValue(m.random.Int64N(3))
 	switch m.random.IntN(8) {
 	case 0:
-		return fsm.Operation{Kind: fsm.OpSet, Path: m.path(), Value: tree.LinkValue(m.path())}
+		return protocol.Operation{Kind: protocol.OpSet, Path: m.path(), Value: tree.LinkValue(m.path())}
 	case 1:
 		value := tree.ObjectValue(map[string]tree.Value{"a": number, "b": tree.ObjectValue(map[string]tree.Value{"c": number})})
-		return fsm.Operation{Kind: fsm.OpSet, Path: m.path(), Value: value}
+		return protocol.Operation{Kind: protocol.OpSet, Path: m.path(), Value: value}
 	case 2, 3:
-		return fsm.Operation{Kind: fsm.OpDelete, Path: m.path()}
+		return protocol.Operation{Kind: protocol.OpDelete, Path: m.path()}
 	}
-	return fsm.Operation{Kind: fsm.OpSet, Path: m.path(), Value: number}
+	return protocol.Operation{Kind: protocol.OpSet, Path: m.path(), Value: number}
 }
 
 // modelWatch is one watch whose events are compared with the model.
@@ -204,17 +205,19 @@ func TestWatchesFollowTheModel(t *testing.T) {
 // The list keeps its value while a link takes the place of its only child, and then another child does.
 func TestChangesNameTheChildThatReplacedAnEqualOneThroughALink(t *testing.T) {
 	m := &watchModel{watchFixture: newWatchFixture(t), trees: []*tree.Tree{tree.New()}}
-	apply := func(operations ...fsm.Operation) {
+	apply := func(operations ...protocol.Operation) {
 		draft := fsm.NewDraft(m.trees[len(m.trees)-1])
-		draft.Apply(fsm.Transaction{Operations: operations})
+		draft.Apply(protocol.Transaction{Operations: operations})
 		m.trees = append(m.trees, draft.Tree())
 		m.Entry(m.Command(operations...))
 		m.registry.Advance()
 	}
-	set := func(value tree.Value, path ...string) fsm.Operation {
-		return fsm.Operation{Kind: fsm.OpSet, Path: path, Value: value}
+	set := func(value tree.Value, path ...string) protocol.Operation {
+		return protocol.Operation{Kind: protocol.OpSet, Path: path, Value: value}
 	}
-	remove := func(path ...string) fsm.Operation { return fsm.Operation{Kind: fsm.OpDelete, Path: path} }
+	remove := func(path ...string) protocol.Operation {
+		return protocol.Operation{Kind: protocol.OpDelete, Path: path}
+	}
 	one := tree.IntValue(1)
 	query, err := tree.ParseQuery([]byte(`{"list":{"_":{"n":1}}}`))
 	if err != nil {
@@ -223,7 +226,7 @@ func TestChangesNameTheChildThatReplacedAnEqualOneThroughALink(t *testing.T) {
 	apply(set(one, "list", "a", "n"), set(one, "target", "n"))
 	w := m.watch(query)
 	w.look()
-	for _, operations := range [][]fsm.Operation{
+	for _, operations := range [][]protocol.Operation{
 		{remove("list", "a"), set(tree.LinkValue(tree.Path{"target"}), "list", "b")},
 		{remove("list", "b"), set(one, "list", "c", "n")},
 		{set(one, "list", "d", "n")},

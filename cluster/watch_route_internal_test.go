@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -228,34 +228,34 @@ func (r *routeTrial) entry() tree.Path {
 	return tree.Path{"all", fmt.Sprint("a", r.IntN(10))}
 }
 
-func (r *routeTrial) operations() []fsm.Operation {
+func (r *routeTrial) operations() []protocol.Operation {
 	entry, owner, number := r.entry(), tree.Path{"owner"}, func() tree.Value { return tree.IntValue(r.Int64N(4)) }
-	set := func(p tree.Path, v tree.Value) fsm.Operation {
-		return fsm.Operation{Kind: fsm.OpSet, Path: p, Value: v}
+	set := func(p tree.Path, v tree.Value) protocol.Operation {
+		return protocol.Operation{Kind: protocol.OpSet, Path: p, Value: v}
 	}
-	remove := func(p tree.Path) fsm.Operation { return fsm.Operation{Kind: fsm.OpDelete, Path: p} }
+	remove := func(p tree.Path) protocol.Operation { return protocol.Operation{Kind: protocol.OpDelete, Path: p} }
 	record := func() tree.Value { return tree.ObjectValue(map[string]tree.Value{"agent": number(), "n": number()}) }
 	field, parent := entry.Child([]string{"agent", "n"}[r.IntN(2)]), entry[:1+r.IntN(len(entry)-1)]
 	switch n := r.IntN(100); {
 	case n < 2:
-		return []fsm.Operation{set(parent, []tree.Value{number(), tree.ArrayValue(record(), record())}[n])}
+		return []protocol.Operation{set(parent, []tree.Value{number(), tree.ArrayValue(record(), record())}[n])}
 	case n < 3:
-		return []fsm.Operation{remove(parent)}
+		return []protocol.Operation{remove(parent)}
 	case n < 5:
-		return []fsm.Operation{remove(parent), set(entry, record())}
+		return []protocol.Operation{remove(parent), set(entry, record())}
 	case n < 15:
-		return []fsm.Operation{remove([]tree.Path{entry, field}[n%2])}
+		return []protocol.Operation{remove([]tree.Path{entry, field}[n%2])}
 	case n < 27:
 		kept := []tree.Path{entry, entry, field, entry[:2]}[n%4]
-		return []fsm.Operation{set(owner, number()), remove(kept), set(entry, record()), {Kind: fsm.OpKeepWhile, Path: kept, Keeper: owner}}
+		return []protocol.Operation{set(owner, number()), remove(kept), set(entry, record()), {Kind: protocol.OpKeepWhile, Path: kept, Keeper: owner}}
 	case n < 33:
-		return []fsm.Operation{remove(owner)}
+		return []protocol.Operation{remove(owner)}
 	case n < 36:
-		return []fsm.Operation{set(field, tree.Value{})}
+		return []protocol.Operation{set(field, tree.Value{})}
 	case n < 40 && r.links:
-		return []fsm.Operation{set([]tree.Path{field, entry}[n/39], tree.LinkValue([]tree.Path{owner, r.entry().Child("n"), r.entry()}[r.IntN(3)]))}
+		return []protocol.Operation{set([]tree.Path{field, entry}[n/39], tree.LinkValue([]tree.Path{owner, r.entry().Child("n"), r.entry()}[r.IntN(3)]))}
 	case n < 70:
-		return []fsm.Operation{set(field, number())}
+		return []protocol.Operation{set(field, number())}
 	}
-	return []fsm.Operation{set(entry, record()), set(r.entry(), record())}
+	return []protocol.Operation{set(entry, record()), set(r.entry(), record())}
 }

@@ -10,7 +10,7 @@ import (
 
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/internal/writes/outbox"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
 )
@@ -148,7 +148,7 @@ func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, err
 }
 
 // submit sends a command, with the idempotency key of the request that ctx belongs to, if any.
-func (n *Node) submit(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
+func (n *Node) submit(ctx context.Context, kind protocol.Kind, body []byte) (protocol.Answer, error) {
 	if request := idempotency.FromContext(ctx); request != nil {
 		return n.submitWithKey(ctx, kind, body, request)
 	}
@@ -159,26 +159,26 @@ func (n *Node) submit(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answ
 }
 
 // submitWithKey sends a command with the next idempotency key of request.
-func (n *Node) submitWithKey(ctx context.Context, kind fsm.Kind, body []byte, request *idempotency.Request) (_ fsm.Answer, err error) {
+func (n *Node) submitWithKey(ctx context.Context, kind protocol.Kind, body []byte, request *idempotency.Request) (_ protocol.Answer, err error) {
 	if err := n.checkKey(ctx, request); err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	key := request.Next()
 	key.Capacity = uint64(shares.KeyLimit(n.memory.Usage().Limit))
-	if body, err = fsm.AppendKey(body, key); err != nil {
-		return fsm.Answer{}, err
+	if body, err = protocol.AppendKey(body, key); err != nil {
+		return protocol.Answer{}, err
 	}
 	answer, err := n.submitAudited(ctx, kind, body)
-	if !errors.Is(err, fsm.ErrAnswered) {
+	if !errors.Is(err, protocol.ErrAnswered) {
 		request.Learn(answer)
 		return answer, err
 	}
 	// The session retains every pending result, so the key is the cause.
 	if request.FirstSince != nil && key.Earliest != 0 { // only the client knows whether it has sent a repetition
-		return fsm.Answer{}, fmt.Errorf("%w: the cluster may have discarded this Idempotency-Key since revision %d", ErrGivenUp, *request.FirstSince)
+		return protocol.Answer{}, fmt.Errorf("%w: the cluster may have discarded this Idempotency-Key since revision %d", ErrGivenUp, *request.FirstSince)
 	}
 	request.Discarded = true
-	return fsm.Answer{}, &UnknownOutcome{Err: idempotency.ErrDiscarded}
+	return protocol.Answer{}, &UnknownOutcome{Err: idempotency.ErrDiscarded}
 }
 
 // checkKey fails if the cluster may have lost the key of a repeated request.
@@ -200,21 +200,21 @@ func (n *Node) checkKey(ctx context.Context, request *idempotency.Request) error
 }
 
 // admit checks that this node may send a command, and waits for the feature level that it needs.
-func (n *Node) admit(ctx context.Context, command fsm.Transaction) error {
+func (n *Node) admit(ctx context.Context, command protocol.Transaction) error {
 	if err := n.part.checkWrite(command); err != nil {
 		return err
 	}
 	if err := n.firstRestore.AdmitWrite(ctx); err != nil {
 		return err
 	}
-	if level := command.Level(); level > fsm.MinLevel { // the outbox waits for that level
+	if level := command.Level(); level > protocol.MinLevel { // the outbox waits for that level
 		return n.levels.Await(ctx, level)
 	}
 	return nil
 }
 
 // resultOf converts a state machine response to a Result or an error.
-func resultOf(answer fsm.Answer, command fsm.Transaction) (Result, error) {
+func resultOf(answer protocol.Answer, command protocol.Transaction) (Result, error) {
 	if err := answer.Explain(command); err != nil {
 		return Result{}, busyIfDiskFull(err)
 	}
@@ -225,7 +225,7 @@ func resultOf(answer fsm.Answer, command fsm.Transaction) (Result, error) {
 // node whose own disk is full. The rejection travels as a quota, which every release can decode.
 func busyIfDiskFull(err error) error {
 	if failed, ok := errors.AsType[*Error](err); ok {
-		if quota, ok := errors.AsType[*QuotaError](err); ok && quota.What == fsm.QuotaDisk {
+		if quota, ok := errors.AsType[*QuotaError](err); ok && quota.What == protocol.QuotaDisk {
 			failed.Err = fmt.Errorf("%w: %v", ErrBusy, quota)
 		}
 	}
@@ -234,12 +234,12 @@ func busyIfDiskFull(err error) error {
 
 // writeError returns the error for a write that got no response from the state
 // machine.
-func writeError(operations []fsm.Operation, cause error) error {
-	if refused, ok := cause.(*Error); ok && refused.Operation == fsm.OpDeclare.String() {
+func writeError(operations []protocol.Operation, cause error) error {
+	if refused, ok := cause.(*Error); ok && refused.Operation == protocol.OpDeclare.String() {
 		return refused
 	}
 	failed := &Error{Operation: "apply", Err: cause}
-	if len(operations) == 1 || len(operations) == 2 && operations[1].Kind == fsm.OpDeclare {
+	if len(operations) == 1 || len(operations) == 2 && operations[1].Kind == protocol.OpDeclare {
 		failed.Operation, failed.Path = operations[0].Kind.String(), operations[0].Path
 	}
 	return failed
@@ -315,7 +315,7 @@ func (n *Node) Outcome(ctx context.Context, id WriteID) (Result, error) {
 	switch {
 	case err == nil:
 		return Result{Revision: answer.Revision, Else: answer.Else, values: answer.Results}, nil
-	case errors.Is(err, fsm.ErrAnswered), errors.Is(err, fsm.ErrUnknownSession), ctx.Err() != nil, errors.Is(err, ErrClosed):
+	case errors.Is(err, protocol.ErrAnswered), errors.Is(err, protocol.ErrUnknownSession), ctx.Err() != nil, errors.Is(err, ErrClosed):
 		err = &UnknownOutcome{ID: id, Err: err}
 	}
 	return Result{}, &Error{Operation: "write", Revision: answer.Revision, Err: err}

@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster/internal/membership/reconfig"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 const (
 	// NoLeaderZones is the value of Settings.LeaderZones that removes the preference.
-	NoLeaderZones = fsm.NoLeaderZones
+	NoLeaderZones = protocol.NoLeaderZones
 	// ManualLeaderTime is how long Settings.LeaderZones leaves the leadership with a member that has
 	// received it through [Node.TransferLeadership]: 15 minutes.
 	ManualLeaderTime = reconfig.ManualLeaderTime

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -13,11 +14,11 @@ import (
 // that move.
 
 // combine applies a union or difference. A difference leaves a missing item missing.
-func (d *Draft) combine(o Operation, item tree.Item, exists bool) error {
+func (d *Draft) combine(o protocol.Operation, item tree.Item, exists bool) error {
 	switch {
 	case exists && !d.isArray(item):
 		return errKind(o, item)
-	case o.Kind == OpUnion:
+	case o.Kind == protocol.OpUnion:
 		return d.union(o, item)
 	case !exists:
 		return nil
@@ -30,7 +31,7 @@ func (d *Draft) combine(o Operation, item tree.Item, exists bool) error {
 }
 
 // removeAt applies OpRemoveAt.
-func (d *Draft) removeAt(o Operation) error {
+func (d *Draft) removeAt(o protocol.Operation) error {
 	array, exists := d.edit.Get(o.Path)
 	if exists && !d.isArray(array) && !d.isNil(array) {
 		return errKind(o, array)
@@ -48,7 +49,7 @@ func (d *Draft) removeAt(o Operation) error {
 // replaceTail replaces the elements of the array at path, starting at the index from, which
 // is 0 if the array has gaps.
 func (d *Draft) replaceTail(path tree.Path, array tree.Item, from int, tail []tree.Value) error {
-	if err := d.cost.spend(int64(d.lifetimes.countBeneath(path)) * checkCost); err != nil {
+	if err := d.cost.spend(int64(d.lifetimes.countBeneath(path)) * protocol.CheckCost); err != nil {
 		return err
 	}
 	elements := tree.ArrayValue(tail...)
@@ -61,7 +62,7 @@ func (d *Draft) replaceTail(path tree.Path, array tree.Item, from int, tail []tr
 	return d.edit.Splice(path, from, elements)
 }
 
-func (d *Draft) union(o Operation, array tree.Item) error {
+func (d *Draft) union(o protocol.Operation, array tree.Item) error {
 	absent, err := d.search(array, o.Value, func(absent elementSet, form []byte, _ int) {
 		delete(absent, string(form))
 	})
@@ -97,7 +98,7 @@ func (d *Draft) remainder(array tree.Item, given tree.Value) (from int, tail []t
 	var found []int
 	if _, err = d.search(array, given, func(_ elementSet, _ []byte, index int) {
 		found = append(found, index)
-		d.cost.charge(2 * lookupCost)
+		d.cost.charge(2 * protocol.LookupCost)
 	}); err != nil || len(found) == 0 {
 		return array.Len(), nil, err
 	}
@@ -112,7 +113,7 @@ func (d *Draft) tailWithout(array tree.Item, found []int) (from int, tail []tree
 		from = found[0]
 	}
 	moving := array.Len() - from - len(found)
-	if err := d.cost.spend(int64(moving) * itemCost); err != nil {
+	if err := d.cost.spend(int64(moving) * protocol.ItemCost); err != nil {
 		return 0, nil, err
 	}
 	tail, index := make([]tree.Value, 0, moving), from-1
@@ -121,12 +122,12 @@ func (d *Draft) tailWithout(array tree.Item, found []int) (from int, tail []tree
 			found = found[1:]
 			continue
 		}
-		if err := d.cost.spend(int64(child.Count()) * itemCost); err != nil {
+		if err := d.cost.spend(int64(child.Count()) * protocol.ItemCost); err != nil {
 			return 0, nil, err
 		}
 		element := child.Value()
 		size := element.Size()
-		if err := d.cost.spend(int64(size.Parents)*parentCost + (int64(size.Bytes)+int64(size.LinkBytes))/2); err != nil {
+		if err := d.cost.spend(int64(size.Parents)*protocol.ParentCost + (int64(size.Bytes)+int64(size.LinkBytes))/2); err != nil {
 			return 0, nil, err
 		}
 		tail = append(tail, element)
@@ -145,13 +146,13 @@ func (d *Draft) appendSetKey(dst []byte, v tree.Value) []byte {
 	return tree.AppendValue(dst, v)
 }
 
-// shortEncodingBytes is the longest encoding of a leaf that compareCost covers.
+// shortEncodingBytes is the longest encoding of a leaf that CompareCost covers.
 const shortEncodingBytes = 128
 
 // search calls found for each element of array that occurs in given. The callback may delete from
 // the set of given elements, and search returns what remains of that set.
 func (d *Draft) search(array tree.Item, given tree.Value, found func(set elementSet, form []byte, index int)) (elementSet, error) {
-	if err := d.cost.spend(int64(given.Len()) * itemCost); err != nil {
+	if err := d.cost.spend(int64(given.Len()) * protocol.ItemCost); err != nil {
 		return nil, err
 	}
 	set, longest := make(elementSet, given.Len()), 0
@@ -169,16 +170,16 @@ func (d *Draft) search(array tree.Item, given tree.Value, found func(set element
 		if index++; len(set) == 0 {
 			break
 		}
-		cost, equal := int64(compareCost), false
+		cost, equal := int64(protocol.CompareCost), false
 		switch {
 		case direct:
 			equal = child.IsLeaf() && d.sameValue(child, only)
 		case d.cost.enforced:
 			form, equal = child.FindEquivalent(set, longest, form)
-			cost = lookupCost/2 + int64(len(form))
+			cost = protocol.LookupCost/2 + int64(len(form))
 		default:
 			form, equal = tree.AppendItem(form[:0], child, longest)
-			cost, equal = lookupCost/2+int64(len(form)), equal && set[string(form)]
+			cost, equal = protocol.LookupCost/2+int64(len(form)), equal && set[string(form)]
 		}
 		if err := d.cost.spend(cost); err != nil {
 			return nil, err
@@ -199,7 +200,7 @@ type setRun struct {
 }
 
 // next returns the operation to apply in place of rest[0].
-func (r *setRun) next(d *Draft, rest []Operation) Operation {
+func (r *setRun) next(d *Draft, rest []protocol.Operation) protocol.Operation {
 	o := rest[0]
 	if r.left > 0 {
 		if r.left--; r.merged {
@@ -207,7 +208,7 @@ func (r *setRun) next(d *Draft, rest []Operation) Operation {
 		}
 		return o
 	}
-	if o.Kind != OpUnion && o.Kind != OpDifference {
+	if o.Kind != protocol.OpUnion && o.Kind != protocol.OpDifference {
 		return o
 	}
 	count := o.Value.Len()
@@ -217,7 +218,7 @@ func (r *setRun) next(d *Draft, rest []Operation) Operation {
 		}
 		r.left, count = r.left+1, count+other.Value.Len()
 	}
-	if r.left == 0 || d.cost.spend(int64(count)*lookupCost) != nil {
+	if r.left == 0 || d.cost.spend(int64(count)*protocol.LookupCost) != nil {
 		r.merged = false
 		return o
 	}
@@ -228,7 +229,7 @@ func (r *setRun) next(d *Draft, rest []Operation) Operation {
 		}
 	}
 	given := tree.ArrayValue(all...)
-	if r.merged = o.Kind == OpUnion || d.canMergeDifferences(o.Path, given); r.merged {
+	if r.merged = o.Kind == protocol.OpUnion || d.canMergeDifferences(o.Path, given); r.merged {
 		o.Value = given
 	}
 	return o

@@ -1,49 +1,42 @@
 package fsm
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"strconv"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
-// Atomic operations compute their result from the item's value at apply time.
-// Concurrent additions to one number are never lost and need no condition or retry.
-
-// ErrWrongKind means that an operation does not apply to the kind of item at its
-// path, such as adding a number to a string, or inserting an item below one.
-var ErrWrongKind = errors.New("wrong kind of item for this operation")
-
-func errKind(o Operation, item tree.Item) error {
-	return fmt.Errorf("%w: cannot apply %v with a value of kind %v to an item of kind %v", ErrWrongKind, o.Kind, o.Value.Kind(), item.Kind())
+func errKind(o protocol.Operation, item tree.Item) error {
+	return fmt.Errorf("%w: cannot apply %v with a value of kind %v to an item of kind %v", protocol.ErrWrongKind, o.Kind, o.Value.Kind(), item.Kind())
 }
 
 // compute applies an atomic operation and returns its result: the new number, the
 // index of the new element or the new key. The result is null for union and
 // difference.
-func (d *Draft) compute(o Operation) (result tree.Value, err error) {
+func (d *Draft) compute(o protocol.Operation) (result tree.Value, err error) {
 	item, exists := d.edit.Get(o.Path)
-	if o.Kind != OpCreate && d.isNil(item) {
+	if o.Kind != protocol.OpCreate && d.isNil(item) {
 		item, exists = tree.Item{}, false
 	}
-	if o.Kind == OpCreate || !exists && o.Kind != OpDifference {
+	if o.Kind == protocol.OpCreate || !exists && o.Kind != protocol.OpDifference {
 		if err := d.checkNoLeafOnPath(o); err != nil {
 			return tree.Value{}, err
 		}
 	}
 	switch o.Kind {
-	case OpAdd, OpMin, OpMax:
+	case protocol.OpAdd, protocol.OpMin, protocol.OpMax:
 		if result, err = d.number(o, item, exists); err != nil {
 			return tree.Value{}, err
 		}
 		return result, d.edit.Set(o.Path, result)
-	case OpAppend:
+	case protocol.OpAppend:
 		return d.push(o, item, exists)
-	case OpUnion, OpDifference:
+	case protocol.OpUnion, protocol.OpDifference:
 		return tree.Value{}, d.combine(o, item, exists)
-	case OpCreate:
+	case protocol.OpCreate:
 		return d.create(o)
 	}
 	return tree.Value{}, fmt.Errorf("%w: unknown %v", tree.ErrInvalid, o.Kind)
@@ -57,7 +50,7 @@ func (d *Draft) isNil(item tree.Item) bool {
 
 // number returns the result of a numeric operation on item. A float item stays a float.
 // Below feature level 3, an integer item rejects a float operand.
-func (d *Draft) number(o Operation, item tree.Item, exists bool) (tree.Value, error) {
+func (d *Draft) number(o protocol.Operation, item tree.Item, exists bool) (tree.Value, error) {
 	if !exists {
 		return o.Value, nil
 	}
@@ -67,7 +60,7 @@ func (d *Draft) number(o Operation, item tree.Item, exists bool) (tree.Value, er
 	switch present := item.Value(); {
 	case present.Kind() == tree.Int && o.Value.Kind() == tree.Int:
 		return integer(o.Kind, present.Int(), o.Value.Int())
-	case present.Kind() == tree.Float && isNumber(o.Value.Kind()):
+	case present.Kind() == tree.Float && protocol.IsNumber(o.Value.Kind()):
 		return float(o.Kind, present.Float(), asFloat(o.Value))
 	case present.Kind() == tree.Int && o.Value.Kind() == tree.Float && d.cost.enforced:
 		return integerWithFloat(o.Kind, present, o.Value)
@@ -79,21 +72,21 @@ func (d *Draft) number(o Operation, item tree.Item, exists bool) (tree.Value, er
 
 // integerWithFloat applies a float operand to an integer, which is how JSON writes a whole
 // float64. A sum is a float.
-func integerWithFloat(kind OperationKind, present, operand tree.Value) (tree.Value, error) {
-	if kind != OpAdd {
+func integerWithFloat(kind protocol.OperationKind, present, operand tree.Value) (tree.Value, error) {
+	if kind != protocol.OpAdd {
 		return extreme(kind, present, operand), nil
 	}
 	// JSON writes a large float64 as its shortest decimal form, which need not be its exact value.
 	converted := asFloat(present)
 	if tree.CompareNumbers(tree.FloatValue(converted), present) != 0 && strconv.FormatFloat(converted, 'f', -1, 64) != present.String() {
-		return tree.Value{}, fmt.Errorf("%w: the integer %v would lose digits as a float", ErrWrongKind, present)
+		return tree.Value{}, fmt.Errorf("%w: the integer %v would lose digits as a float", protocol.ErrWrongKind, present)
 	}
 	return float(kind, converted, operand.Float())
 }
 
 // extreme returns the result of a min or max. It compares exactly, and keeps present in a tie.
-func extreme(kind OperationKind, present, operand tree.Value) tree.Value {
-	if by := tree.CompareNumbers(operand, present); by < 0 && kind == OpMin || by > 0 && kind == OpMax {
+func extreme(kind protocol.OperationKind, present, operand tree.Value) tree.Value {
+	if by := tree.CompareNumbers(operand, present); by < 0 && kind == protocol.OpMin || by > 0 && kind == protocol.OpMax {
 		return operand
 	}
 	return present
@@ -101,12 +94,12 @@ func extreme(kind OperationKind, present, operand tree.Value) tree.Value {
 
 // withLargeUnsigned applies an operation to two numbers of which at least one is an unsigned
 // integer above the int64 range.
-func withLargeUnsigned(kind OperationKind, present, operand tree.Value) (tree.Value, error) {
-	if kind != OpAdd {
+func withLargeUnsigned(kind protocol.OperationKind, present, operand tree.Value) (tree.Value, error) {
+	if kind != protocol.OpAdd {
 		return extreme(kind, present, operand), nil
 	}
 	if present.Kind() == tree.Float || operand.Kind() == tree.Float {
-		return tree.Value{}, fmt.Errorf("%w: an integer above the int64 range would lose digits as a float", ErrWrongKind)
+		return tree.Value{}, fmt.Errorf("%w: an integer above the int64 range would lose digits as a float", protocol.ErrWrongKind)
 	}
 	if present.Int() < 0 {
 		present, operand = operand, present
@@ -128,11 +121,11 @@ func asFloat(v tree.Value) float64 {
 	return v.Float()
 }
 
-func integer(kind OperationKind, a, b int64) (tree.Value, error) {
+func integer(kind protocol.OperationKind, a, b int64) (tree.Value, error) {
 	switch kind {
-	case OpMin:
+	case protocol.OpMin:
 		return tree.IntValue(min(a, b)), nil
-	case OpMax:
+	case protocol.OpMax:
 		return tree.IntValue(max(a, b)), nil
 	}
 	sum := a + b
@@ -142,11 +135,11 @@ func integer(kind OperationKind, a, b int64) (tree.Value, error) {
 	return tree.IntValue(sum), nil
 }
 
-func float(kind OperationKind, a, b float64) (tree.Value, error) {
+func float(kind protocol.OperationKind, a, b float64) (tree.Value, error) {
 	switch kind {
-	case OpMin:
+	case protocol.OpMin:
 		return tree.FloatValue(min(a, b)), nil
-	case OpMax:
+	case protocol.OpMax:
 		return tree.FloatValue(max(a, b)), nil
 	}
 	sum := a + b
@@ -164,7 +157,7 @@ func (d *Draft) isArray(item tree.Item) bool {
 
 // push appends an element to an array and returns its index. It leaves gaps open, because a
 // lifetime stays with its index, and an expired lease is a common cause of a gap.
-func (d *Draft) push(o Operation, item tree.Item, exists bool) (tree.Value, error) {
+func (d *Draft) push(o protocol.Operation, item tree.Item, exists bool) (tree.Value, error) {
 	if !exists {
 		return tree.IntValue(0), d.edit.Set(o.Path, tree.ArrayValue(o.Value))
 	}
@@ -178,7 +171,7 @@ func (d *Draft) push(o Operation, item tree.Item, exists bool) (tree.Value, erro
 // checkNoLeafOnPath returns ErrWrongKind if o, by creating its item, would turn a leaf on
 // its path into an object. From feature level 3 on, only OpSet and, below ProtectLevel, OpPut
 // may do that, unless the leaf is null.
-func (d *Draft) checkNoLeafOnPath(o Operation) error {
+func (d *Draft) checkNoLeafOnPath(o protocol.Operation) error {
 	if !d.cost.enforced {
 		return nil
 	}
@@ -189,32 +182,15 @@ func (d *Draft) checkNoLeafOnPath(o Operation) error {
 		}
 		item, _ = item.Child(key)
 	}
-	if o.Kind == OpCreate && item.IsLeaf() && !d.isNil(item) {
+	if o.Kind == protocol.OpCreate && item.IsLeaf() && !d.isNil(item) {
 		return errKind(o, item)
 	}
 	return nil
 }
 
 // create inserts a child under a generated key and returns the key.
-func (d *Draft) create(o Operation) (tree.Value, error) {
-	key := createdKey(d.edit.Revision()+1, d.created)
+func (d *Draft) create(o protocol.Operation) (tree.Value, error) {
+	key := protocol.CreatedKey(d.edit.Revision()+1, d.created)
 	d.created++
 	return tree.StringValue(key), d.edit.Insert(o.Path.Child(key), o.Value)
-}
-
-// createdKey returns the key of the nth child that a revision creates. Fixed-width
-// numbers make key order equal creation order. Sixteen digits last for three
-// centuries at a million revisions per second, and n is below MaxOperations.
-func createdKey(revision uint64, n int) string {
-	key := appendPadded(make([]byte, 0, 32), revision, 16)
-	return string(appendPadded(append(key, '-'), uint64(n), 4))
-}
-
-// appendPadded appends n in decimal, with leading zeros up to the given width.
-func appendPadded(dst []byte, n uint64, width int) []byte {
-	digits := strconv.AppendUint(make([]byte, 0, 20), n, 10)
-	for range width - len(digits) {
-		dst = append(dst, '0')
-	}
-	return append(dst, digits...)
 }

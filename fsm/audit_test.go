@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -22,40 +23,48 @@ func (r *replica) trail() (lines []string) {
 	return lines
 }
 
-func (r *replica) audited(a Action, key *Key, t Transaction) Answer {
+func (r *replica) audited(a protocol.Action, key *protocol.Key, t protocol.Transaction) protocol.Answer {
 	sequence := r.State().Index
-	return r.run(encodeCommand(r.t, Command{Kind: KindApply, Header: Header{r.session, sequence, sequence}, Transaction: t, Key: key, Actions: []Action{a}}))
+	body, err := protocol.EncodeBody(t)
+	if err == nil && key != nil {
+		body, err = protocol.AppendKey(body, *key)
+	}
+	body, _ = protocol.AppendActions(body, a)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return r.run(protocol.AppendCommand(nil, protocol.KindApply, protocol.Header{Session: r.session, Sequence: sequence, Floor: sequence}, body))
 }
 
 func TestAuditRecordsEachAppliedActionOnce(t *testing.T) {
-	r, write := newReplica(t, AuditLevel), Transaction{Operations: []Operation{increment}}
-	quota := Operation{Kind: OpQuota, Path: tree.Path{"a", "b.c"}, Value: Quota{Items: 5}.Value()}
-	never := []Condition{{Kind: CondMissing}}
-	r.write(nil, quota, Operation{Kind: OpRemove, Path: tree.Path{"missing"}})
-	r.audited(NewAction(1, "rejected", nil), nil, Transaction{Conditions: never, Operations: write.Operations})
-	r.audited(NewAction(1, "idle", nil), nil, Transaction{Conditions: never, Operations: []Operation{quota}, HasElse: true})
+	r, write := newReplica(t, protocol.AuditLevel), protocol.Transaction{Operations: []protocol.Operation{increment}}
+	quota := protocol.Operation{Kind: protocol.OpQuota, Path: tree.Path{"a", "b.c"}, Value: Quota{Items: 5}.Value()}
+	never := []protocol.Condition{{Kind: protocol.CondMissing}}
+	r.write(nil, quota, protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"missing"}})
+	r.audited(protocol.NewAction(1, "rejected", nil), nil, protocol.Transaction{Conditions: never, Operations: write.Operations})
+	r.audited(protocol.NewAction(1, "idle", nil), nil, protocol.Transaction{Conditions: never, Operations: []protocol.Operation{quota}, HasElse: true})
 	for i := range uint64(2) {
 		r.write(testKey(0, 1), quota)
-		r.audited(NewAction(1, "same-id", nil), nil, write)
-		r.audited(NewAction(2+i, "same-key", nil), testKey(0, 2), write)
-		r.run(EncodeAction(KindAudit, "", NewAction(9, "reported", nil)))
+		r.audited(protocol.NewAction(1, "same-id", nil), nil, write)
+		r.audited(protocol.NewAction(2+i, "same-key", nil), testKey(0, 2), write)
+		r.run(protocol.EncodeAction(protocol.KindAudit, "", protocol.NewAction(9, "reported", nil)))
 		r.reopen()
 	}
-	r.write(nil, Operation{Kind: OpSettings, Value: Settings{CommandBytes: 30}.Value()})
-	r.audited(NewAction(0, "longer-than-the-limit-of-a-command", nil), nil, write)
+	r.write(nil, protocol.Operation{Kind: protocol.OpSettings, Value: Settings{CommandBytes: 30}.Value()})
+	r.audited(protocol.NewAction(0, "longer-than-the-limit-of-a-command", nil), nil, write)
 	want := []string{`quota.set map[items:5 path:a."b.c"]`, "same-id map[]", "same-key map[]", "reported map[]",
 		"settings.set map[command_bytes:30]", "longer-than-the-limit-of-a-command map[]"}
 	if got := r.trail(); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	r.write(nil, slices.Repeat([]Operation{quota}, 100)...)
-	if got := r.trail(); len(got) != len(want)+maxImplied || !strings.Contains(got[len(got)-1], "omitted:36") {
+	r.write(nil, slices.Repeat([]protocol.Operation{quota}, 100)...)
+	if got := r.trail(); len(got) != len(want)+64 || !strings.Contains(got[len(got)-1], "omitted:36") {
 		t.Errorf("after 100 quotas: %q", got)
 	}
 
-	r = newReplica(t, AuditLevel-1)
+	r = newReplica(t, protocol.AuditLevel-1)
 	r.write(nil, quota)
-	if answer := r.audited(NewAction(1, "early", nil), nil, write); answer.Code != CodeInvalid || r.trail() != nil {
+	if answer := r.audited(protocol.NewAction(1, "early", nil), nil, write); answer.Code != protocol.CodeInvalid || r.trail() != nil {
 		t.Errorf("below the level: %v, %q", answer, r.trail())
 	}
 }
@@ -67,12 +76,12 @@ func TestAuditRecordsOnlyAnAnnouncedChangeThatHappens(t *testing.T) {
 		laterTerms     uint64
 		want           int
 	}{
-		{ActionMemberAdd, "b", 0, 1}, {ActionMemberAdd, "b", 1, 0}, {ActionMemberAdd, "c", 0, 0}, {ActionMemberMove, "a", 0, 0},
-		{ActionMemberPromote, "a", 0, 1}, {ActionMemberPromote, "b", 0, 0}, {ActionMemberDemote, "b", 0, 1}, {ActionMemberDemote, "a", 0, 0},
-		{ActionMemberRemove, "c", 0, 1}, {ActionMemberRemove, "b", 0, 0},
+		{protocol.ActionMemberAdd, "b", 0, 1}, {protocol.ActionMemberAdd, "b", 1, 0}, {protocol.ActionMemberAdd, "c", 0, 0}, {protocol.ActionMemberMove, "a", 0, 0},
+		{protocol.ActionMemberPromote, "a", 0, 1}, {protocol.ActionMemberPromote, "b", 0, 0}, {protocol.ActionMemberDemote, "b", 0, 1}, {protocol.ActionMemberDemote, "a", 0, 0},
+		{protocol.ActionMemberRemove, "c", 0, 1}, {protocol.ActionMemberRemove, "b", 0, 0},
 	} {
-		r := newReplica(t, AuditLevel)
-		r.run(EncodeAction(KindAnnounce, "", NewAction(0, c.action, map[string]string{"member": c.member, "address": "b:1"})))
+		r := newReplica(t, protocol.AuditLevel)
+		r.run(protocol.EncodeAction(protocol.KindAnnounce, "", protocol.NewAction(0, c.action, map[string]string{"member": c.member, "address": "b:1"})))
 		r.reopen()
 		for range 2 {
 			r.Apply(&raft.Log{Index: r.State().Index + 1, Term: r.State().Term + c.laterTerms, Type: raft.LogConfiguration, Data: configuration})
@@ -85,9 +94,9 @@ func TestAuditRecordsOnlyAnAnnouncedChangeThatHappens(t *testing.T) {
 
 func TestAuditFloodDisplacesOnlyItself(t *testing.T) {
 	s := newStamper(t)
-	s.apply(1, EncodeRaise(AuditLevel))
+	s.apply(1, protocol.EncodeRaise(protocol.AuditLevel))
 	add := func(author, action string, n int) {
-		s.apply(1, slices.Repeat([][]byte{EncodeAction(KindAudit, author, NewAction(0, action, nil))}, n)...)
+		s.apply(1, slices.Repeat([][]byte{protocol.EncodeAction(protocol.KindAudit, author, protocol.NewAction(0, action, nil))}, n)...)
 	}
 	count := func() map[string]int {
 		counts := map[string]int{}
@@ -96,7 +105,7 @@ func TestAuditFloodDisplacesOnlyItself(t *testing.T) {
 		}
 		return counts
 	}
-	add("admin", ActionSettings, 600)
+	add("admin", protocol.ActionSettings, 600)
 	add("anna", "lock.break", 2)
 	add("busy", "lock.break", 1)
 	add("busy", "history.revert", MaxAuditRecords+50)
@@ -113,28 +122,10 @@ func TestAuditFloodDisplacesOnlyItself(t *testing.T) {
 	}
 }
 
-func TestAuditActionOfAnyTextIsValid(t *testing.T) {
-	for _, text := range []string{"", "\xff\n", strings.Repeat("é", 5000), strings.Repeat("\x80", 5000)} {
-		arguments := map[string]string{}
-		for i := range 20 {
-			arguments[fmt.Sprint(i, text)] = text
-		}
-		want := NewAction(math.MaxUint64, text, arguments)
-		if got, err := DecodeCommand(EncodeAction(KindAudit, "", want)); err != nil || !reflect.DeepEqual(got.Actions, []Action{want}) {
-			t.Errorf("%.10q: got %v, %v", text, got, err)
-		}
-	}
-	for _, a := range []Action{{}, {Name: "\xff"}, {Name: "x", Arguments: map[string]string{"a": strings.Repeat("x", maxActionBytes)}}} {
-		if _, err := DecodeCommand(EncodeAction(KindAudit, "", a)); err == nil {
-			t.Errorf("%.20v was accepted", a)
-		}
-	}
-}
-
 func TestAuditEncodingIsFixed(t *testing.T) {
-	a := NewAction(7, "x", map[string]string{"k": "v", "a": ""})
-	carried, _ := AppendActions(nil, a)
-	got := fmt.Sprintf("%x %x %x", EncodeAction(KindAudit, "", a), carried, appendAuditRecord(nil, AuditRecord{1, 2, 3, "z", a}))
+	a := protocol.NewAction(7, "x", map[string]string{"k": "v", "a": ""})
+	carried, _ := protocol.AppendActions(nil, a)
+	got := fmt.Sprintf("%x %x %x", protocol.EncodeAction(protocol.KindAudit, "", a), carried, appendAuditRecord(nil, AuditRecord{1, 2, 3, "z", a}))
 	if want := "100100000007017802016100016b0176 6107017802016100016b0176 0203017a07017802016100016b0176"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

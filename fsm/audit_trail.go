@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -46,16 +47,16 @@ type AuditRecord struct {
 	// Author is that of the command.
 	Author string
 	// Action is what was done.
-	Action Action
+	Action protocol.Action
 }
 
 func appendAuditRecord(dst []byte, r AuditRecord) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(r.Time)), r.Revision)
-	return appendAction(appendAuditText(dst, r.Author), r.Action)
+	return protocol.AppendAction(protocol.AppendAuditText(dst, r.Author), r.Action)
 }
 
-func (d *decoder) auditRecord(sequence uint64) AuditRecord {
-	return AuditRecord{sequence, int64(d.uvarint()), d.uvarint(), d.auditText(MaxAuthorBytes), d.action()}
+func decodeAuditRecord(d *protocol.Decoder, sequence uint64) AuditRecord {
+	return AuditRecord{sequence, int64(d.Uvarint()), d.Uvarint(), d.AuditText(MaxAuthorBytes), d.Action()}
 }
 
 func auditItem(settings *tree.Tree, key string) tree.Item {
@@ -99,7 +100,7 @@ func (s State) AuditTrail(after, last uint64) iter.Seq[AuditRecord] {
 		}
 		slices.SortFunc(found, func(a, b stored) int { return cmp.Compare(b.sequence, a.sequence) })
 		for _, f := range found {
-			if d := (decoder{rest: f.item.Value().Bytes()}); !yield(d.auditRecord(f.sequence)) {
+			if d := (protocol.Decoder{Rest: f.item.Value().Bytes()}); !yield(decodeAuditRecord(&d, f.sequence)) {
 				return
 			}
 		}
@@ -107,27 +108,27 @@ func (s State) AuditTrail(after, last uint64) iter.Seq[AuditRecord] {
 }
 
 // auditWrite records the actions of a write that has just been executed for the first time.
-func (d *Draft) auditWrite(c *Command, answer *Answer) {
+func (d *Draft) auditWrite(c *protocol.Command, answer *protocol.Answer) {
 	operations := c.Operations
 	if answer.Else {
 		operations = c.Else
 	}
-	if d.level < AuditLevel || answer.Code != CodeOK || c.Kind == KindApply && len(operations) == 0 {
+	if d.level < protocol.AuditLevel || answer.Code != protocol.CodeOK || c.Kind == protocol.KindApply && len(operations) == 0 {
 		return
 	}
-	for _, a := range append(ImpliedActions(operations), c.Actions...) {
+	for _, a := range append(protocol.ImpliedActions(operations), c.Actions...) {
 		d.audit(d.recordOf(a))
 	}
 }
 
 // recordOf returns the record for an action of the current command.
-func (d *Draft) recordOf(a Action) AuditRecord {
+func (d *Draft) recordOf(a protocol.Action) AuditRecord {
 	return AuditRecord{Time: max(d.time, d.proposed), Author: strings.ToValidUTF8(d.author, "?"), Action: a}
 }
 
 // announce stores a membership change until the next configuration entry. Such an entry has neither a time nor
 // an author, and a record that followed it would be lost if the leader failed in between.
-func (d *Draft) announce(a Action, term uint64) {
+func (d *Draft) announce(a protocol.Action, term uint64) {
 	d.writeSetting(tree.Path{settingAudit, auditAnnounced}, tree.BytesValue(appendAuditRecord(binary.AppendUvarint(nil, term), d.recordOf(a))))
 }
 
@@ -138,27 +139,27 @@ func (d *Draft) auditConfiguration(log *raft.Log) {
 		return
 	}
 	d.writeSetting(tree.Path{settingAudit, auditAnnounced}, tree.NullValue())
-	stored := decoder{rest: announced.Value().Bytes()}
-	if term, r := stored.uvarint(), stored.auditRecord(0); term == log.Term && r.Action.holdsIn(raft.DecodeConfiguration(log.Data)) {
+	stored := protocol.Decoder{Rest: announced.Value().Bytes()}
+	if term, r := stored.Uvarint(), decodeAuditRecord(&stored, 0); term == log.Term && holdsIn(r.Action, raft.DecodeConfiguration(log.Data)) {
 		d.audit(r)
 	}
 }
 
 // holdsIn reports whether a configuration has the result of a membership change.
-func (a Action) holdsIn(configuration raft.Configuration) bool {
+func holdsIn(a protocol.Action, configuration raft.Configuration) bool {
 	for _, server := range configuration.Servers {
 		if string(server.ID) != a.Arguments["member"] {
 			continue
 		}
 		switch a.Name {
-		case ActionMemberAdd, ActionMemberMove:
+		case protocol.ActionMemberAdd, protocol.ActionMemberMove:
 			return string(server.Address) == a.Arguments["address"]
-		case ActionMemberPromote, ActionMemberDemote:
-			return (server.Suffrage == raft.Voter) == (a.Name == ActionMemberPromote)
+		case protocol.ActionMemberPromote, protocol.ActionMemberDemote:
+			return (server.Suffrage == raft.Voter) == (a.Name == protocol.ActionMemberPromote)
 		}
 		return false
 	}
-	return a.Name == ActionMemberRemove
+	return a.Name == protocol.ActionMemberRemove
 }
 
 // audit adds a record to the trail, unless its action is already there. MaxAuditRecords bounds the work.
@@ -223,4 +224,9 @@ func auditVictim(class tree.Item) (victim tree.Path) {
 		return victim[:2]
 	}
 	return victim
+}
+
+var clusterActions = []string{
+	protocol.ActionMemberAdd, protocol.ActionMemberMove, protocol.ActionMemberPromote, protocol.ActionMemberDemote, protocol.ActionMemberRemove, protocol.ActionLeaderTransfer,
+	protocol.ActionSettings, protocol.ActionQuotaSet, protocol.ActionQuotaRemove, protocol.ActionCompact, protocol.ActionBackup, protocol.ActionRestore,
 }

@@ -4,10 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"math"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -30,9 +30,9 @@ const (
 func (b Backup) version() uint16 {
 	level := b.Level()
 	switch {
-	case level >= KeepLevel:
+	case level >= protocol.KeepLevel:
 		return keepsBackupVersion
-	case level >= DeclareLevel:
+	case level >= protocol.DeclareLevel:
 		return declaredBackupVersion
 	}
 	return backupVersion
@@ -49,7 +49,7 @@ type Backup struct {
 	Tree *tree.Tree
 	// Lives holds the operations that recreate item lifetimes, declarations and quotas after the tree
 	// is restored. See [State.Lasting].
-	Lives []Operation
+	Lives []protocol.Operation
 }
 
 // Encode writes b to w in the format that [DecodeBackup] reads. It fails only if w
@@ -59,13 +59,13 @@ func (b Backup) Encode(w io.Writer) error {
 	about = binary.AppendUvarint(about, uint64(len(b.Cluster)))
 	about = append(about, b.Cluster...)
 	head := binary.BigEndian.AppendUint16([]byte(backupMagic), b.version())
-	if _, err := w.Write(appendChecksummed(head, about)); err != nil {
+	if _, err := w.Write(protocol.AppendChecksummed(head, about)); err != nil {
 		return err
 	}
 	if err := b.Tree.Encode(w); err != nil {
 		return err
 	}
-	_, err := w.Write(appendChecksummed(nil, appendOperations(nil, b.Lives)))
+	_, err := w.Write(protocol.AppendChecksummed(nil, protocol.AppendOperations(nil, b.Lives)))
 	return err
 }
 
@@ -79,7 +79,7 @@ func DecodeBackup(source io.Reader) (Backup, error) { return DecodeBackupWithin(
 func DecodeBackupWithin(source io.Reader, limit int64) (Backup, error) {
 	b, err := readBackup(source, limit)
 	if errors.Is(err, tree.ErrMemory) {
-		err = &QuotaError{What: QuotaMemory, Would: uint64(limit) + 1, Limit: uint64(limit)}
+		err = &QuotaError{What: protocol.QuotaMemory, Would: uint64(limit) + 1, Limit: uint64(limit)}
 	}
 	if err != nil {
 		return Backup{}, fmt.Errorf("backup: %w", err)
@@ -96,10 +96,10 @@ func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	if err != nil {
 		return b, fmt.Errorf("header: %w", err)
 	}
-	d := decoder{rest: about}
-	b.Taken = d.uvarint()
-	b.Cluster = string(d.bytes(d.uvarint()))
-	if err := d.end(); err != nil {
+	d := protocol.Decoder{Rest: about}
+	b.Taken = d.Uvarint()
+	b.Cluster = string(d.Bytes(d.Uvarint()))
+	if err := d.End(); err != nil {
 		return b, fmt.Errorf("header: %w", err)
 	}
 	if b.Tree, err = tree.DecodeWithin(source, limit); err != nil {
@@ -111,7 +111,7 @@ func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	if version != b.version() {
 		return b, fmt.Errorf("%w: the operations are not those of backup version %d", tree.ErrCorrupt, version)
 	}
-	if limit < math.MaxInt64 && restoredMemory(KnownLevel, b, nil, noSettings, limit) > limit {
+	if limit < math.MaxInt64 && restoredMemory(protocol.KnownLevel, b, nil, noSettings, limit) > limit {
 		return b, tree.ErrMemory
 	}
 	if err := expectEnd(source); err != nil {
@@ -137,7 +137,7 @@ func readBackupHead(source io.Reader) (version uint16, err error) {
 
 // readLifetimes reads a backup's operations and rejects any that State.Lasting cannot
 // produce, or that need more than limit bytes of memory.
-func readLifetimes(source io.Reader, limit int64) ([]Operation, error) {
+func readLifetimes(source io.Reader, limit int64) ([]protocol.Operation, error) {
 	section, err := readChecksummed(source, limit+1) // an empty list has 1 byte
 	if err != nil {
 		return nil, err
@@ -145,14 +145,14 @@ func readLifetimes(source io.Reader, limit int64) ([]Operation, error) {
 	if limit < math.MaxInt64/2 && leastMemory(section) > limit {
 		return nil, tree.ErrMemory
 	}
-	d := decoder{rest: section}
-	operations := decodeList(&d, unlimited, decodeOperation)
-	if err := d.end(); err != nil {
+	d := protocol.Decoder{Rest: section}
+	operations := protocol.ReadList(&d, protocol.Unlimited, protocol.DecodeOperation)
+	if err := d.End(); err != nil {
 		return nil, err
 	}
 	for i, o := range operations {
 		err := o.Validate()
-		if err == nil && (!o.Kind.allowedInBackup() || len(o.Path) == 0 && o.Kind != OpQuota) {
+		if err == nil && (!allowedInBackup(o.Kind) || len(o.Path) == 0 && o.Kind != protocol.OpQuota) {
 			err = fmt.Errorf("this %v operation is not allowed in a backup", o.Kind)
 		}
 		if err != nil {
@@ -165,38 +165,31 @@ func readLifetimes(source io.Reader, limit int64) ([]Operation, error) {
 // leastMemory returns a low estimate of the memory that a backup's encoded operations took in the state
 // that they came from. It also bounds the memory for decoding them, and builds no values.
 func leastMemory(section []byte) (memory int64) {
-	e := estimator{rest: section}
-	for n := e.uvarint(); n > 0 && len(e.rest) > 0; n-- {
-		kind, _ := e.operationKind()
-		e.skipPath()
-		if kind == OpDeclare || kind == OpExpire {
-			items, _, _ := e.skipValue()
-			memory += max(items-1, 0) * decodedItemBytes // a valid one has a leaf
+	e := protocol.Estimator{Rest: section}
+	for n := e.Uvarint(); n > 0 && len(e.Rest) > 0; n-- {
+		kind, _ := e.OperationKind()
+		e.SkipPath()
+		if kind == protocol.OpDeclare || kind == protocol.OpExpire {
+			items, _, _ := e.SkipValue()
+			memory += max(items-1, 0) * protocol.DecodedItemBytes // a valid one has a leaf
 			memory += tree.EstimateMemory(1, 0)
 			continue
 		}
 		memory += 2 * tree.EstimateMemory(1, 64) // the two entries that link an item to an owner
 		switch {
 		case kind.CarriesValue():
-			items, _, _ := e.skipValue()
-			memory += items * decodedItemBytes
-		case kind == OpKeepWhile:
-			e.skipPath()
-		case kind == OpOnLeave:
-			memory += e.onLeaveMemory().narrow
+			items, _, _ := e.SkipValue()
+			memory += items * protocol.DecodedItemBytes
+		case kind == protocol.OpKeepWhile:
+			e.SkipPath()
+		case kind == protocol.OpOnLeave:
+			memory += e.OnLeaveMemory().Narrow
 		}
 	}
 	return memory
 }
 
-// appendChecksummed appends section to dst, preceded by its length and CRC-32C.
-func appendChecksummed(dst, section []byte) []byte {
-	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(section)))
-	dst = binary.LittleEndian.AppendUint32(dst, crc32.Checksum(section, castagnoli))
-	return append(dst, section...)
-}
-
-// readChecksummed is the inverse of appendChecksummed, for a section of at most limit bytes.
+// readChecksummed is the inverse of AppendChecksummed, for a section of at most limit bytes.
 func readChecksummed(r io.Reader, limit int64) ([]byte, error) {
 	var head [8]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -17,12 +18,12 @@ func smallBackup(t testing.TB) Backup {
 	t.Helper()
 	m := smallMachine(t)
 	session := opened(t, m, 4)
-	applied(t, m, commandLog(5, applyCommand(Header{session, 1, 1}, nil, []Operation{
-		set(t, "a", `1`), {Kind: OpExpire, Value: tree.IntValue(5000)},
-		set(t, "b", `[2]`), {Kind: OpKeepWhile, Keeper: tree.Path{"a"}},
-		set(t, "c", `{"d":{}}`), {Kind: OpOnLeave, Leave: []Operation{set(t, "left", `true`)}},
-		{Kind: OpKeepWhile, Path: tree.Path{"users"}, Keeper: tree.Path{"c"}},
-		set(t, "here", `{}`), {Kind: OpEphemeral, Value: tree.IntValue(9000)},
+	applied(t, m, commandLog(5, applyCommand(protocol.Header{Session: session, Sequence: 1, Floor: 1}, nil, []protocol.Operation{
+		set(t, "a", `1`), {Kind: protocol.OpExpire, Value: tree.IntValue(5000)},
+		set(t, "b", `[2]`), {Kind: protocol.OpKeepWhile, Keeper: tree.Path{"a"}},
+		set(t, "c", `{"d":{}}`), {Kind: protocol.OpOnLeave, Leave: []protocol.Operation{set(t, "left", `true`)}},
+		{Kind: protocol.OpKeepWhile, Path: tree.Path{"users"}, Keeper: tree.Path{"c"}},
+		set(t, "here", `{}`), {Kind: protocol.OpEphemeral, Value: tree.IntValue(9000)},
 	})))
 	state := m.State()
 	return Backup{Cluster: "gstate", Taken: 1_700_000_000_000, Tree: state.Tree, Lives: state.Lasting()}
@@ -99,11 +100,11 @@ func TestBackupReturnsIOErrors(t *testing.T) {
 
 // A crafted backup cannot contain operations that State.Lasting never returns.
 func TestBackupWithDisallowedOperationsIsRejected(t *testing.T) {
-	for _, o := range []Operation{
-		set(t, "a", `1`), {Kind: OpEphemeral, Path: tree.Path{"a"}, Value: tree.IntValue(1)}, {Kind: OpExpire, Path: tree.Path{"a"}, Value: tree.IntValue(0)},
-		{Kind: OpDelete}, {Kind: 99, Path: tree.Path{"a"}}, {Kind: OpExpire, Value: tree.IntValue(1)},
+	for _, o := range []protocol.Operation{
+		set(t, "a", `1`), {Kind: protocol.OpEphemeral, Path: tree.Path{"a"}, Value: tree.IntValue(1)}, {Kind: protocol.OpExpire, Path: tree.Path{"a"}, Value: tree.IntValue(0)},
+		{Kind: protocol.OpDelete}, {Kind: 99, Path: tree.Path{"a"}}, {Kind: protocol.OpExpire, Value: tree.IntValue(1)},
 	} {
-		data := encodeBackup(t, Backup{Tree: tree.New(), Lives: []Operation{{Kind: OpDelete, Path: tree.Path{"a"}}, o}})
+		data := encodeBackup(t, Backup{Tree: tree.New(), Lives: []protocol.Operation{{Kind: protocol.OpDelete, Path: tree.Path{"a"}}, o}})
 		if _, err := DecodeBackup(bytes.NewReader(data)); !errors.Is(err, tree.ErrCorrupt) {
 			t.Errorf("%v at %q is read with error %v", o.Kind, o.Path, err)
 		}
@@ -118,11 +119,11 @@ func FuzzDecodeBackup(f *testing.F) {
 	if err := b.Tree.Encode(&encoded); err != nil {
 		f.Fatal(err)
 	}
-	f.Add([]byte{1, 1, 'g'}, encoded.Bytes(), appendOperations(nil, b.Lives))
+	f.Add([]byte{1, 1, 'g'}, encoded.Bytes(), protocol.AppendOperations(nil, b.Lives))
 	f.Add([]byte{0, 0}, encoded.Bytes(), []byte{0})
 	f.Fuzz(func(t *testing.T, about, items, lifetimeOps []byte) {
-		data := appendChecksummed([]byte(backupMagic+"\x00\x01"), about)
-		data = appendChecksummed(append(data, items...), lifetimeOps)
+		data := protocol.AppendChecksummed([]byte(backupMagic+"\x00\x01"), about)
+		data = protocol.AppendChecksummed(append(data, items...), lifetimeOps)
 		read, err := DecodeBackup(bytes.NewReader(data))
 		if err != nil {
 			return
@@ -135,7 +136,7 @@ func FuzzDecodeBackup(f *testing.F) {
 }
 
 // restoreInto restores a backup into m, in several parts.
-func restoreInto(t testing.TB, m *Machine, b Backup) Answer {
+func restoreInto(t testing.TB, m *Machine, b Backup) protocol.Answer {
 	t.Helper()
 	index := m.State().Index + 1
 	commands := restoreCommands(t, openedAtRestoreLevel(t, m, index), encodeBackup(t, b), nil)
@@ -146,28 +147,28 @@ func restoreInto(t testing.TB, m *Machine, b Backup) Answer {
 // openedAtRestoreLevel opens a session and raises the feature level to the one that restores require.
 func openedAtRestoreLevel(t testing.TB, m *Machine, index uint64) uint64 {
 	t.Helper()
-	return applied(t, m, commandLog(index, openCommand(), EncodeRaise(KindRestore.Level())))[0].Detail
+	return applied(t, m, commandLog(index, openCommand(), protocol.EncodeRaise(protocol.KindRestore.Level())))[0].Detail
 }
 
 // restoreCommands returns the commands with which a new session restores a backup.
-func restoreCommands(t testing.TB, session uint64, data []byte, conditions []Condition) [][]byte {
+func restoreCommands(t testing.TB, session uint64, data []byte, conditions []protocol.Condition) [][]byte {
 	t.Helper()
 	var commands [][]byte
-	add := func(kind Kind, body []byte, err error) {
+	add := func(kind protocol.Kind, body []byte, err error) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		header := Header{session, uint64(len(commands) + 1), 1}
-		commands = append(commands, AppendCommand(nil, kind, header, body))
+		header := protocol.Header{Session: session, Sequence: uint64(len(commands) + 1), Floor: 1}
+		commands = append(commands, protocol.AppendCommand(nil, kind, header, body))
 	}
 	size := len(data)/12 + 1 // more than 10 parts, to test numeric ordering
-	parts := Parts{Restore: session}
+	parts := protocol.Parts{Restore: session}
 	for source := bytes.NewReader(data); source.Len() > 0; parts.Count++ {
 		part, _ := io.ReadAll(io.LimitReader(source, int64(size)))
-		body, err := EncodePart(Part{Restore: session, Number: parts.Count, Bytes: part})
-		add(KindStage, body, err)
+		body, err := protocol.EncodePart(protocol.Part{Restore: session, Number: parts.Count, Bytes: part})
+		add(protocol.KindStage, body, err)
 	}
-	body, err := EncodeRestore(parts, conditions)
-	add(KindRestore, body, err)
+	body, err := protocol.EncodeRestore(parts, conditions)
+	add(protocol.KindRestore, body, err)
 	return commands
 }

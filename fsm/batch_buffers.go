@@ -1,19 +1,23 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	"example.com/gstate/fsm/protocol"
+)
 
 // batchBuffers has the empty lists that one batch of a [Machine] leaves to the next. Commands that claim or
 // acknowledge many tasks would otherwise allocate them again in each batch.
 type batchBuffers struct {
-	conditions            []Condition
-	operations            []Operation
+	conditions            []protocol.Condition
+	operations            []protocol.Operation
 	newRecords, temporary []lifetime
 	keys                  []string
 }
 
 // useBuffers gives the lists to a new batch.
 func (b *batch) useBuffers(from batchBuffers) {
-	b.decoder.conditions, b.decoder.operations, b.draft.newRecords = from.conditions, from.operations, from.newRecords
+	b.decoder.Conditions, b.decoder.Operations, b.draft.newRecords = from.conditions, from.operations, from.newRecords
 	b.draft.removed.temporary, b.draft.removed.keys = from.temporary, from.keys
 }
 
@@ -21,8 +25,8 @@ func (b *batch) useBuffers(from batchBuffers) {
 func (b *batch) releaseBuffers() batchBuffers {
 	noRecord := func(l lifetime) bool { return l.created == 0 }
 	return batchBuffers{
-		conditions: recycled(b.decoder.conditions, func(c Condition) bool { return c.Kind == 0 && c.Path == nil }),
-		operations: recycled(b.decoder.operations, func(o Operation) bool { return o.Kind == 0 && o.Path == nil }),
+		conditions: recycled(b.decoder.Conditions, func(c protocol.Condition) bool { return c.Kind == 0 && c.Path == nil }),
+		operations: recycled(b.decoder.Operations, func(o protocol.Operation) bool { return o.Kind == 0 && o.Path == nil }),
 		newRecords: recycled(b.draft.newRecords, noRecord),
 		temporary:  recycled(b.draft.removed.temporary, noRecord),
 		keys:       recycled(b.draft.removed.keys, func(key string) bool { return key == "" }),

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -21,7 +22,7 @@ func keptBuffer[T any](t *testing.T, list []T) bool {
 
 func TestBuffersOfABatchRetainNothing(t *testing.T) {
 	for items, wantKept := range map[int]bool{50: true, 2 * maxBufferLength: false} {
-		d := newDriver(t, KnownLevel)
+		d := newDriver(t, protocol.KnownLevel)
 		check := func(name string, kept bool) {
 			if kept != wantKept {
 				t.Errorf("after a write of %d items, the buffer %s is kept: %t", items, name, kept)
@@ -30,11 +31,13 @@ func TestBuffersOfABatchRetainNothing(t *testing.T) {
 		d.fill(tree.Path{"taken"}, items, day())
 		check("operations", keptBuffer(t, d.buffers.operations))
 		check("newRecords", keptBuffer(t, d.buffers.newRecords))
-		d.must(slices.Concat(series(items, func(i int) []Operation { return []Operation{deletion("taken", scatteredKey(i))} })...)...)
+		d.must(slices.Concat(series(items, func(i int) []protocol.Operation { return []protocol.Operation{deletion("taken", scatteredKey(i))} })...)...)
 		check("temporary", keptBuffer(t, d.buffers.temporary))
 		check("keys", keptBuffer(t, d.buffers.keys))
-		missing := series(items, func(i int) Condition { return Condition{Kind: CondMissing, Path: tree.Path{scatteredKey(i)}} })
-		d.send(d.encode(Transaction{Conditions: missing, Operations: []Operation{deletion("taken")}}))
+		missing := series(items, func(i int) protocol.Condition {
+			return protocol.Condition{Kind: protocol.CondMissing, Path: tree.Path{scatteredKey(i)}}
+		})
+		d.send(d.encode(protocol.Transaction{Conditions: missing, Operations: []protocol.Operation{deletion("taken")}}))
 		check("conditions", keptBuffer(t, d.buffers.conditions))
 	}
 }

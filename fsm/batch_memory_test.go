@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -14,8 +15,8 @@ func setsInEntries(session uint64, n, entries int, value func(i int) int64) (log
 	for e := range entries {
 		var commands [][]byte
 		for i := e * n / entries; i < (e+1)*n/entries; i++ {
-			header := Header{Session: session, Sequence: uint64(i + 1), Floor: uint64(i + 1)}
-			commands = append(commands, applyCommand(header, nil, []Operation{{Kind: OpSet, Path: tree.Path{"a"}, Value: tree.IntValue(value(i))}}))
+			header := protocol.Header{Session: session, Sequence: uint64(i + 1), Floor: uint64(i + 1)}
+			commands = append(commands, applyCommand(header, nil, []protocol.Operation{{Kind: protocol.OpSet, Path: tree.Path{"a"}, Value: tree.IntValue(value(i))}}))
 		}
 		logs = append(logs, commandLog(uint64(2+e), commands...))
 	}

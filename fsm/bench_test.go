@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -19,9 +20,9 @@ import (
 const benchmarkItems = 10_000
 
 // benchmarkOperation writes 128 bytes to one of the items.
-func benchmarkOperation(i int) []Operation {
+func benchmarkOperation(i int) []protocol.Operation {
 	path := tree.Path{fmt.Sprintf("group%d", i%(benchmarkItems/100)), fmt.Sprintf("item%d", i%99)}
-	return []Operation{{Kind: OpSet, Path: path, Value: tree.StringValue(fmt.Sprintf("%0128d", i))}}
+	return []protocol.Operation{{Kind: protocol.OpSet, Path: path, Value: tree.StringValue(fmt.Sprintf("%0128d", i))}}
 }
 
 // grown returns a machine with a session and n items.
@@ -34,9 +35,9 @@ func grown(b *testing.B, n int) (m *Machine, session uint64) {
 		for i := range 99 {
 			members[fmt.Sprintf("item%d", i)] = tree.StringValue(strings.Repeat("x", 128))
 		}
-		operation := Operation{Kind: OpInsert, Path: tree.Path{fmt.Sprintf("group%d", group)}, Value: tree.ObjectValue(members)}
-		header := Header{session, uint64(group + 1), uint64(group + 1)}
-		applied(b, m, commandLog(uint64(group+2), applyCommand(header, nil, []Operation{operation})))
+		operation := protocol.Operation{Kind: protocol.OpInsert, Path: tree.Path{fmt.Sprintf("group%d", group)}, Value: tree.ObjectValue(members)}
+		header := protocol.Header{Session: session, Sequence: uint64(group + 1), Floor: uint64(group + 1)}
+		applied(b, m, commandLog(uint64(group+2), applyCommand(header, nil, []protocol.Operation{operation})))
 	}
 	if got := m.State().Tree.Len(); got != n {
 		b.Fatalf("%d items, want %d", got, n)
@@ -54,7 +55,7 @@ func benchmarkEntries(session uint64, n, commands int) []*raft.Log {
 		floor := sequence + 1
 		for range commands {
 			sequence++
-			encoded = append(encoded, applyCommand(Header{session, sequence, floor}, nil, benchmarkOperation(int(sequence))))
+			encoded = append(encoded, applyCommand(protocol.Header{Session: session, Sequence: sequence, Floor: floor}, nil, benchmarkOperation(int(sequence))))
 		}
 		logs = append(logs, commandLog(uint64(benchmarkItems+entry), encoded...))
 	}
@@ -89,7 +90,7 @@ func BenchmarkManyWriters(b *testing.B) {
 	const commands = 256
 	m, random := New(nil), rand.New(rand.NewPCG(1, 2))
 	session, sequence := opened(b, m, 1), uint64(0)
-	applied(b, m, commandLog(2, EncodeRaise(KnownLevel)))
+	applied(b, m, commandLog(2, protocol.EncodeRaise(protocol.KnownLevel)))
 	keys, value := make([]string, benchmarkItems), bytes.Repeat([]byte("v"), 128)
 	for i := range keys {
 		keys[i] = fmt.Sprint("key-", i)
@@ -103,11 +104,11 @@ func BenchmarkManyWriters(b *testing.B) {
 		for i := range encoded {
 			sequence++
 			strconv.AppendUint(value[:0], sequence, 10)
-			set := Operation{Kind: OpSet, Path: tree.Path{"bench", keys[random.IntN(len(keys))]}, Value: tree.StringValue(string(value))}
-			body = appendBody(body[:0], Transaction{Operations: []Operation{set}})
-			encoded[i] = AppendAuthoredCommand(encoded[i][:0], KindApply, Header{session, sequence, floor}, "node", body)
+			set := protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"bench", keys[random.IntN(len(keys))]}, Value: tree.StringValue(string(value))}
+			body = protocol.AppendBody(body[:0], protocol.Transaction{Operations: []protocol.Operation{set}})
+			encoded[i] = protocol.AppendAuthoredCommand(encoded[i][:0], protocol.KindApply, protocol.Header{Session: session, Sequence: sequence, Floor: floor}, "node", body)
 		}
-		log := &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: EncodeEntryAt(int64(index), encoded)}
+		log := &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: protocol.EncodeEntryAt(int64(index), encoded)}
 		b.StartTimer()
 		applied(b, m, log)
 	}
@@ -127,8 +128,8 @@ func BenchmarkScatteredWrites(b *testing.B) {
 				for i := range encoded {
 					sequence++
 					path := tree.Path{"items", fmt.Sprintf("k%x", uint32(key())*2654435761)}
-					set := Operation{Kind: OpSet, Path: path, Value: tree.StringValue(fmt.Sprint(sequence, value))}
-					encoded[i] = applyCommand(Header{session, sequence, floor}, nil, []Operation{set})
+					set := protocol.Operation{Kind: protocol.OpSet, Path: path, Value: tree.StringValue(fmt.Sprint(sequence, value))}
+					encoded[i] = applyCommand(protocol.Header{Session: session, Sequence: sequence, Floor: floor}, nil, []protocol.Operation{set})
 				}
 				return commandLog(sequence, encoded...)
 			}
@@ -154,22 +155,22 @@ func BenchmarkInsertUnderQuotas(b *testing.B) {
 	m, session := grown(b, items)
 	raised(b, m)
 	million := persist(b, m)
-	quota := func(items uint64, keys ...string) Operation {
-		return Operation{Kind: OpQuota, Path: keys, Value: Quota{Items: items}.Value()}
+	quota := func(items uint64, keys ...string) protocol.Operation {
+		return protocol.Operation{Kind: protocol.OpQuota, Path: keys, Value: Quota{Items: items}.Value()}
 	}
-	beside := make([]Operation, 1000)
+	beside := make([]protocol.Operation, 1000)
 	for i := range beside {
 		beside[i] = quota(1, fmt.Sprintf("other%d", i))
 	}
-	nearly := Operation{Kind: OpQuota, Value: Quota{Children: items/100 + 1}.Value()}
+	nearly := protocol.Operation{Kind: protocol.OpQuota, Value: Quota{Children: items/100 + 1}.Value()}
 	for _, test := range []struct {
 		name   string
-		quotas []Operation
+		quotas []protocol.Operation
 	}{
 		{"none", nil},
 		{"beside", beside},
-		{"room", []Operation{quota(1 << 30)}},
-		{"exceeded", []Operation{quota(1)}},
+		{"room", []protocol.Operation{quota(1 << 30)}},
+		{"exceeded", []protocol.Operation{quota(1)}},
 		{"near", append(beside, nearly)},
 	} {
 		b.Run(test.name, func(b *testing.B) {
@@ -180,7 +181,7 @@ func BenchmarkInsertUnderQuotas(b *testing.B) {
 				for i := range encoded {
 					sequence++
 					path := tree.Path{fmt.Sprintf("group%d", sequence*7919%(items/100)), fmt.Sprint(sequence)}
-					encoded[i] = applyCommand(Header{session, sequence, sequence}, nil, []Operation{{Kind: OpInsert, Path: path, Value: tree.IntValue(1)}})
+					encoded[i] = applyCommand(protocol.Header{Session: session, Sequence: sequence, Floor: sequence}, nil, []protocol.Operation{{Kind: protocol.OpInsert, Path: path, Value: tree.IntValue(1)}})
 				}
 				logs = append(logs, commandLog(items+entry, encoded...))
 			}
@@ -190,7 +191,7 @@ func BenchmarkInsertUnderQuotas(b *testing.B) {
 				if next == len(logs) {
 					b.StopTimer()
 					m, next = restored(b, million), 0
-					applied(b, m, commandLog(items, applyCommand(Header{session, items, items}, nil, test.quotas)))
+					applied(b, m, commandLog(items, applyCommand(protocol.Header{Session: session, Sequence: items, Floor: items}, nil, test.quotas)))
 					b.StartTimer()
 				}
 				m.Apply(logs[next])
@@ -200,34 +201,9 @@ func BenchmarkInsertUnderQuotas(b *testing.B) {
 	}
 }
 
-func BenchmarkCommand(b *testing.B) {
-	operations := benchmarkOperation(1)
-	body, err := EncodeBody(Transaction{Operations: operations})
-	if err != nil {
-		b.Fatal(err)
-	}
-	header := Header{Session: 1 << 20, Sequence: 1 << 20, Floor: 1 << 20}
-	command := AppendCommand(nil, KindApply, header, body)
-	b.Run("encode", func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			body, _ := EncodeBody(Transaction{Operations: operations})
-			AppendCommand(nil, KindApply, header, body)
-		}
-	})
-	b.Run("decode", func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			if _, err := DecodeCommand(command); err != nil {
-				b.Fatal(err)
-			}
-		}
-	})
-}
-
 func BenchmarkEntry(b *testing.B) {
 	logs := benchmarkEntries(1<<20, 1, 1024)
-	commands, err := DecodeEntry(logs[0].Data)
+	commands, err := protocol.DecodeEntry(logs[0].Data)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -235,14 +211,14 @@ func BenchmarkEntry(b *testing.B) {
 		b.SetBytes(int64(len(logs[0].Data)))
 		b.ReportAllocs()
 		for b.Loop() {
-			EncodeEntry(commands)
+			protocol.EncodeEntry(commands)
 		}
 	})
 	b.Run("decode 1024 commands", func(b *testing.B) {
 		b.SetBytes(int64(len(logs[0].Data)))
 		b.ReportAllocs()
 		for b.Loop() {
-			if _, err := DecodeEntry(logs[0].Data); err != nil {
+			if _, err := protocol.DecodeEntry(logs[0].Data); err != nil {
 				b.Fatal(err)
 			}
 		}

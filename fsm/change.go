@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -31,11 +32,11 @@ type Effects struct {
 	// or an owner went away.
 	Expelled []Expelled
 	// Temporary lists the removed items that had a lease or an owner with a lease, and the dependents
-	// that were removed with them. It is empty below [StampLevel], and may be incomplete after
+	// that were removed with them. It is empty below [protocol.StampLevel], and may be incomplete after
 	// [Machine.DeferTemporary].
 	Temporary []tree.Path
 	// Bound lists the other removed items that had an owner or on-leave operations, except for those in Expelled. It is
-	// empty below [BoundLevel], and may be incomplete after [Machine.DeferTemporary].
+	// empty below [protocol.BoundLevel], and may be incomplete after [Machine.DeferTemporary].
 	Bound []tree.Path
 	// Leased lists the permanent items that the change has both modified and given a lease or an owner.
 	// It omits items that the change has created, as it does the entry of a lock.
@@ -122,7 +123,7 @@ const (
 	// ReasonSession means that the session that owned an ephemeral item expired or
 	// left.
 	ReasonSession Reason = 2
-	// ReasonKeeper means that an item's owner (see [OpKeepWhile]) was removed.
+	// ReasonKeeper means that an item's owner (see [protocol.OpKeepWhile]) was removed.
 	ReasonKeeper Reason = 3
 	// ReasonWrite means a command with one operation.
 	ReasonWrite Reason = 4
@@ -190,9 +191,9 @@ func (d *Draft) reserve(commands int) {
 
 // countWrites returns how many journal entries to preallocate for the operations. The limit keeps operations
 // that change nothing from retaining much memory.
-func countWrites(operations []Operation) (n int) {
+func countWrites(operations []protocol.Operation) (n int) {
 	for i := range operations {
-		if !operationKinds[operations[i].Kind].lifetime {
+		if !operations[i].Kind.SetsLifetime() {
 			n++
 		}
 	}

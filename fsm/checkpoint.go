@@ -6,34 +6,18 @@ import (
 	"errors"
 	"fmt"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // ErrDiverged means that a replica's state differs from the state of the quorum.
 var ErrDiverged = errors.New("this node's state has diverged from the quorum's")
 
-// Checkpoint is the digest of a replica's state at one log index. A
-// [KindCheckpoint] command makes every replica record its digest at the same index.
-// The next such command carries the digest that a quorum recorded, and a replica
-// that recorded a different one stops.
-//
-// The digest covers the tree, item lifetimes, settings, the clock and the sessions,
-// but not the results stored in sessions. It detects replicas that applied the log
-// differently. It does not detect memory corruption in data that is not written
-// again.
-type Checkpoint struct {
-	// Index is the index of the log entry with the checkpoint command, or 0 for no
-	// checkpoint.
-	Index uint64
-	// Digest is the digest of the state at that command.
-	Digest tree.Digest
-}
-
 // DivergedError is the reason a replica stops when its checkpoint differs from the
 // quorum's. It wraps [ErrDiverged].
 type DivergedError struct {
 	// Own is this replica's checkpoint.
-	Own Checkpoint
+	Own protocol.Checkpoint
 	// Agreed is the quorum's digest at the same index.
 	Agreed tree.Digest
 }
@@ -46,34 +30,10 @@ func (e *DivergedError) Error() string {
 // Unwrap returns [ErrDiverged].
 func (e *DivergedError) Unwrap() error { return ErrDiverged }
 
-// EncodeCheckpoint returns an encoded [KindCheckpoint] command. expected is the
-// previous checkpoint as a quorum recorded it, or the zero Checkpoint.
-func EncodeCheckpoint(expected Checkpoint) []byte {
-	return AppendCommand(nil, KindCheckpoint, Header{}, AppendCheckpoint(nil, expected))
-}
-
-// AppendCheckpoint appends the encoding of c to dst and returns the extended slice.
-func AppendCheckpoint(dst []byte, c Checkpoint) []byte {
-	return append(binary.AppendUvarint(dst, c.Index), c.Digest[:]...)
-}
-
-// DecodeCheckpoint decodes a checkpoint written by [AppendCheckpoint]. The error
-// wraps [tree.ErrCorrupt].
-func DecodeCheckpoint(data []byte) (Checkpoint, error) {
-	d := decoder{rest: data}
-	return decodeCheckpoint(&d), d.end()
-}
-
-func decodeCheckpoint(d *decoder) Checkpoint {
-	c := Checkpoint{Index: d.uvarint()}
-	copy(c.Digest[:], d.bytes(uint64(len(c.Digest))))
-	return c
-}
-
 // compare returns a *DivergedError if this replica recorded a different digest at
 // the agreed checkpoint. A replica that skipped the checkpoint by installing a
 // snapshot has nothing to compare.
-func (s State) compare(expected Checkpoint) error {
+func (s State) compare(expected protocol.Checkpoint) error {
 	if expected.Index != s.Checkpoint.Index || expected == s.Checkpoint || expected.Index == 0 {
 		return nil
 	}
@@ -82,7 +42,7 @@ func (s State) compare(expected Checkpoint) error {
 
 // checkpoint records the digest of the current state. Members of different releases
 // compare digests, so changing this computation requires a new feature level.
-func (b *batch) checkpoint(index uint64, expected Checkpoint) {
+func (b *batch) checkpoint(index uint64, expected protocol.Checkpoint) {
 	sum := sha256.New()
 	for _, part := range []*tree.Tree{b.draft.Tree(), b.draft.lifetimes.edit.Tree(), b.draft.settings} {
 		digest := part.Digest()
@@ -92,5 +52,5 @@ func (b *batch) checkpoint(index uint64, expected Checkpoint) {
 	sum.Write(b.sessions.summary())
 	b.state.Compared = b.state.unchanged && expected == b.state.Checkpoint
 	b.state.unchanged = true
-	b.state.Checkpoint = Checkpoint{Index: index, Digest: tree.Digest(sum.Sum(nil)[:len(tree.Digest{})])}
+	b.state.Checkpoint = protocol.Checkpoint{Index: index, Digest: tree.Digest(sum.Sum(nil)[:len(tree.Digest{})])}
 }

@@ -1,17 +1,20 @@
 package fsm
 
-import "example.com/gstate/tree"
+import (
+	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/tree"
+)
 
 // maxNewDataCost is the cost of a command up to which its CondNoNewData conditions search: about a million children.
 // A revert of a larger collection must stay possible beside a busy recipe, so the conditions hold beyond it.
 const maxNewDataCost = MaxCost / 4
 
 // evalNoNewData evaluates a CondNoNewData, whose item need not exist.
-func (d *Draft) evalNoNewData(c Condition, item tree.Item) (code Code, detail uint64) {
+func (d *Draft) evalNoNewData(c protocol.Condition, item tree.Item) (code protocol.Code, detail uint64) {
 	if c.Revision > d.edit.Revision() || d.hasNewData(d.removed.extensible(c.Path), item, c.Revision) {
-		return CodeConflict, item.Newest()
+		return protocol.CodeConflict, item.Newest()
 	}
-	return CodeOK, 0
+	return protocol.CodeOK, 0
 }
 
 // hasNewData reports whether item, which is at path, has data outside recipes that was written after revision. It may
@@ -28,14 +31,14 @@ func (d *Draft) hasNewData(path tree.Path, item tree.Item, revision uint64) bool
 		if d.cost.spent > maxNewDataCost {
 			break
 		}
-		d.cost.charge(lookupCost)
+		d.cost.charge(protocol.LookupCost)
 		if child.Newest() <= revision {
 			continue
 		}
 		at := append(path, key)
 		d.cost.charge(int64(index.Len()) * pathCost(at))
 		recipe, _ := index.covering(at)
-		if (recipe.Class == ClassData || len(recipe.Path) < len(at)) && d.hasNewData(at, child, revision) {
+		if (recipe.Class == protocol.ClassData || len(recipe.Path) < len(at)) && d.hasNewData(at, child, revision) {
 			return true
 		}
 	}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -33,22 +34,22 @@ type Coordination struct {
 
 // coordinationOf applies the rule to operations, of whose declarations those in declared have passed.
 // It does not set Memory.
-func coordinationOf(operations []Operation, declared []Declare) (c Coordination, ok bool) {
+func coordinationOf(operations []protocol.Operation, declared []protocol.Declare) (c Coordination, ok bool) {
 	// A consumer registers its cursor, or an operator stops a producer.
-	if len(operations) == 1 && (operations[0].Kind == OpHoldHistory || operations[0].Kind == OpQuota) {
+	if len(operations) == 1 && (operations[0].Kind == protocol.OpHoldHistory || operations[0].Kind == protocol.OpQuota) {
 		return Coordination{Quarters: 4}, true
 	}
-	i := slices.IndexFunc(declared, func(d Declare) bool { return d.Need != NeedNone })
+	i := slices.IndexFunc(declared, func(d protocol.Declare) bool { return d.Need != protocol.NeedNone })
 	if i < 0 {
 		return Coordination{}, false
 	}
-	if declared[i].Need == NeedSpare {
+	if declared[i].Need == protocol.NeedSpare {
 		return Coordination{Quarters: 1}, true
 	}
 	for n := 1; n < len(operations); n++ {
 		o, next := operations[n-1], operations[n]
-		temporary := (next.Kind == OpExpire || next.Kind == OpKeepWhile) && (next.OfWritten() || next.Path.Equal(o.Path))
-		if o.Kind == OpInsert && temporary && len(o.Path) > len(declared[i].Path) && o.Path.HasPrefix(declared[i].Path) {
+		temporary := (next.Kind == protocol.OpExpire || next.Kind == protocol.OpKeepWhile) && (next.OfWritten() || next.Path.Equal(o.Path))
+		if o.Kind == protocol.OpInsert && temporary && len(o.Path) > len(declared[i].Path) && o.Path.HasPrefix(declared[i].Path) {
 			return Coordination{Container: o.Path[:len(o.Path)-1], Quarters: 4}, true
 		}
 	}
@@ -56,14 +57,14 @@ func coordinationOf(operations []Operation, declared []Declare) (c Coordination,
 }
 
 // Coordination reports whether t coordinates or consumes, in time proportional to the size of t. From
-// [DeclareLevel] on, that requires an [OpDeclare] with a [Need]. Below that level, the shape of t decides.
-func (s State) Coordination(t Transaction) (c Coordination, ok bool) {
-	if s.Level < DeclareLevel {
-		c, ok = t.coordinationByShape()
+// [protocol.DeclareLevel] on, that requires an [protocol.OpDeclare] with a [protocol.Need]. Below that level, the shape of t decides.
+func (s State) Coordination(t protocol.Transaction) (c Coordination, ok bool) {
+	if s.Level < protocol.DeclareLevel {
+		c, ok = coordinationByShape(t)
 	} else if !t.HasElse {
-		var declared []Declare
+		var declared []protocol.Declare
 		for _, o := range t.Operations {
-			if declare, _ := o.Declare(); declare.Need != NeedNone && s.CheckDeclare(declare) == nil {
+			if declare, _ := o.Declare(); declare.Need != protocol.NeedNone && s.CheckDeclare(declare) == nil {
 				declared = append(declared, declare)
 				break
 			}
@@ -78,12 +79,12 @@ func (s State) Coordination(t Transaction) (c Coordination, ok bool) {
 }
 
 // coordination is State.Coordination for the write whose declarations d has just admitted.
-func (d *Draft) coordination(t Transaction) (c Coordination, ok bool) {
+func (d *Draft) coordination(t protocol.Transaction) (c Coordination, ok bool) {
 	switch level := levelIn(d.settings); {
-	case level < roomLevel || t.HasElse:
+	case level < protocol.RoomLevel || t.HasElse:
 		return Coordination{}, false
-	case level < DeclareLevel:
-		return t.coordinationByShape()
+	case level < protocol.DeclareLevel:
+		return coordinationByShape(t)
 	}
 	return coordinationOf(t.Operations, d.declaring)
 }
@@ -91,7 +92,7 @@ func (d *Draft) coordination(t Transaction) (c Coordination, ok bool) {
 // CoordinationMemory returns the approximate part of [State.Memory] that the leased entries of
 // recipes take. It omits the containers whose [Coordination].Memory exceeds perContainer, which have not
 // grown through the room. It takes time proportional to the number of recipes and their lifetimes, or to
-// that of all lifetimes below [DeclareLevel].
+// that of all lifetimes below [protocol.DeclareLevel].
 func (s State) CoordinationMemory(perContainer int64) (memory int64) {
 	for item := range s.recipeRecords {
 		record := decodeLifetime(item)
@@ -107,7 +108,7 @@ func (s State) CoordinationMemory(perContainer int64) (memory int64) {
 		entry, exists := container.Child(record.path[len(parent)])
 		if exists && entry.Created() == record.created && s.isRecipeEntry(record.path, entry) {
 			// The entries share the cost of the container, which has a record too.
-			memory += entry.Memory() + lease + (sizeOfPath(parent).record()+leaseMemory)/int64(container.Len())
+			memory += entry.Memory() + lease + (protocol.SizeOfPath(parent).Record()+protocol.LeaseMemory)/int64(container.Len())
 		}
 	}
 	return memory
@@ -139,7 +140,7 @@ func (s State) recipeRecords(yield func(tree.Item) bool) {
 
 // isRecipeEntry reports whether the temporary item at path belongs to a recipe.
 func (s State) isRecipeEntry(path tree.Path, item tree.Item) bool {
-	if s.Level < DeclareLevel {
+	if s.Level < protocol.DeclareLevel {
 		return s.hasEntryShape(path, item)
 	}
 	_, declared := s.Declared(path)
@@ -151,7 +152,7 @@ const entryKeyBytes = 26
 
 // entryLeaseMemory returns the size of the record and the lease of one entry in container.
 func (s State) entryLeaseMemory(container tree.Path) int64 {
-	entry := sizeOfPath(container)
-	entry.bytes += entryKeyBytes
-	return entry.leased(s.Level)
+	entry := protocol.SizeOfPath(container)
+	entry.Bytes += entryKeyBytes
+	return entry.Leased(s.Level)
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -23,14 +24,14 @@ const (
 //
 // Such a write has a step that recipeStep recognizes. Besides, it may only remove items, set
 // lifetimes, and write one integer: a task's deliveries or a semaphore's limit.
-func (t Transaction) coordinationByShape() (_ Coordination, ok bool) {
+func coordinationByShape(t protocol.Transaction) (_ Coordination, ok bool) {
 	if t.HasElse {
 		return Coordination{}, false
 	}
 	var container tree.Path
 	integers := 0
 	for i, o := range t.Operations {
-		switch step, entry := t.recipeStep(i); {
+		switch step, entry := recipeStep(t, i); {
 		case entry:
 			parent := o.Path[:len(o.Path)-1]
 			if container != nil && !container.Equal(parent) {
@@ -39,8 +40,8 @@ func (t Transaction) coordinationByShape() (_ Coordination, ok bool) {
 			container, ok = parent, true
 		case step:
 			ok = true
-		case o.Kind == OpRemove, o.Kind == OpDelete, o.Kind == OpExpire, o.Kind == OpKeepWhile, o.Kind == OpDeleteWhenEmpty:
-		case o.Kind.grows() && o.Value.Kind() == tree.Int && integers == 0:
+		case o.Kind == protocol.OpRemove, o.Kind == protocol.OpDelete, o.Kind == protocol.OpExpire, o.Kind == protocol.OpKeepWhile, o.Kind == protocol.OpDeleteWhenEmpty:
+		case o.Kind.Grows() && o.Value.Kind() == tree.Int && integers == 0:
 			integers++
 		default:
 			return Coordination{}, false
@@ -50,37 +51,37 @@ func (t Transaction) coordinationByShape() (_ Coordination, ok bool) {
 }
 
 // recipeStep reports whether operation i is characteristic of a recipe, and whether it adds an entry.
-func (t Transaction) recipeStep(i int) (step, entry bool) {
-	o, next := t.Operations[i], Operation{}
+func recipeStep(t protocol.Transaction, i int) (step, entry bool) {
+	o, next := t.Operations[i], protocol.Operation{}
 	if i+1 < len(t.Operations) {
 		next = t.Operations[i+1]
 	}
-	requires := func(kind ConditionKind, match func(Condition) bool) bool {
-		return slices.ContainsFunc(t.Conditions, func(c Condition) bool { return c.Kind == kind && match(c) })
+	requires := func(kind protocol.ConditionKind, match func(protocol.Condition) bool) bool {
+		return slices.ContainsFunc(t.Conditions, func(c protocol.Condition) bool { return c.Kind == kind && match(c) })
 	}
 	switch key := keyAbove(o.Path, 0); {
-	case o.Kind == OpInsert && next.Kind == OpExpire:
+	case o.Kind == protocol.OpInsert && next.Kind == protocol.OpExpire:
 		owner, _ := o.Value.Get("owner")
 		last := t.Operations[len(t.Operations)-1]
-		plain := o.Value.Bool() && last.Kind == OpDeleteWhenEmpty && len(last.Path) == len(o.Path)-1 && o.Path.HasPrefix(last.Path)
+		plain := o.Value.Bool() && last.Kind == protocol.OpDeleteWhenEmpty && len(last.Path) == len(o.Path)-1 && o.Path.HasPrefix(last.Path)
 		entry = (next.OfWritten() || next.Path.Equal(o.Path)) && isEntry(o.Path, owner, plain) && fitsEntry(o.Value)
 		return entry, entry
-	case o.Kind == OpInsert && next.Kind == OpRemove: // a task becomes a dead letter
+	case o.Kind == protocol.OpInsert && next.Kind == protocol.OpRemove: // a task becomes a dead letter
 		step = keyAbove(next.Path, 0) == key && keyAbove(next.Path, 1) == "tasks" &&
-			requires(CondEquals, func(c Condition) bool { return c.Path.Equal(next.Path.Child("deliveries")) })
-	case o.Kind == OpInsert && next.Kind == OpKeepWhile: // an instance claims a partition
+			requires(protocol.CondEquals, func(c protocol.Condition) bool { return c.Path.Equal(next.Path.Child("deliveries")) })
+	case o.Kind == protocol.OpInsert && next.Kind == protocol.OpKeepWhile: // an instance claims a partition
 		entry = next.Path.Equal(o.Path) && isClaim(o.Path, o.Value, next.Keeper)
 		return entry, entry
-	case (o.Kind == OpPut || o.Kind == OpSet || o.Kind == OpReplace) && key == "status": // a schedule records a firing
-		running := func(c Condition) bool { return c.Path.Equal(o.Path[:len(o.Path)-1].Child("running")) }
-		step = (requires(CondHeld, running) || requires(CondMissing, running)) && fitsEntry(o.Value)
-	case o.Kind == OpReplace && key == "data": // a member refreshes its entry
-		step = requires(CondEquals, func(c Condition) bool { return keyAbove(c.Path, 0) == "owner" && isToken(c.Value.Str()) }) && fitsEntry(o.Value)
-	case o.Kind == OpSet && key == "cursor" && o.Value.Kind() == tree.Int: // a reaction's active instance stores its progress
-		step = requires(CondHeld, func(c Condition) bool { return keyAbove(c.Path, 1) == "line" && isToken(keyAbove(c.Path, 0)) })
-	case o.Kind == OpAdd && len(t.Operations) == 1: // an ID generator reserves a block
-		step = requires(CondMissing, func(c Condition) bool { return len(c.Path) == 1 && isToken(c.Path[0]) })
-	case o.Kind == OpHoldHistory, o.Kind == OpQuota: // a consumer registers its cursor, or an operator stops a producer
+	case (o.Kind == protocol.OpPut || o.Kind == protocol.OpSet || o.Kind == protocol.OpReplace) && key == "status": // a schedule records a firing
+		running := func(c protocol.Condition) bool { return c.Path.Equal(o.Path[:len(o.Path)-1].Child("running")) }
+		step = (requires(protocol.CondHeld, running) || requires(protocol.CondMissing, running)) && fitsEntry(o.Value)
+	case o.Kind == protocol.OpReplace && key == "data": // a member refreshes its entry
+		step = requires(protocol.CondEquals, func(c protocol.Condition) bool { return keyAbove(c.Path, 0) == "owner" && isToken(c.Value.Str()) }) && fitsEntry(o.Value)
+	case o.Kind == protocol.OpSet && key == "cursor" && o.Value.Kind() == tree.Int: // a reaction's active instance stores its progress
+		step = requires(protocol.CondHeld, func(c protocol.Condition) bool { return keyAbove(c.Path, 1) == "line" && isToken(keyAbove(c.Path, 0)) })
+	case o.Kind == protocol.OpAdd && len(t.Operations) == 1: // an ID generator reserves a block
+		step = requires(protocol.CondMissing, func(c protocol.Condition) bool { return len(c.Path) == 1 && isToken(c.Path[0]) })
+	case o.Kind == protocol.OpHoldHistory, o.Kind == protocol.OpQuota: // a consumer registers its cursor, or an operator stops a producer
 		step = len(t.Operations) == 1
 	}
 	return step, false

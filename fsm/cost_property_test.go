@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -38,16 +39,16 @@ func (a *adversary) count(bytes, limit int) int {
 func (a *adversary) state(d *driver) {
 	n := 100_000 / a.scale
 	record := parseValue(a.t, `{"a":[1,{}],"b":"text"}`)
-	d.must(write(OpSet, tree.ArrayValue(series(n, word)...), a.base.Child("words")...))
-	d.must(write(OpSet, tree.ArrayValue(slices.Repeat([]tree.Value{record}, n/5)...), a.base.Child("records")...))
-	d.must(write(OpSet, numbered(n), a.base.Child("owners")...), write(OpSet, tree.IntValue(0), a.base.Child("n")...))
-	onLeave := []Operation{write(OpCreate, nulls(100_000/a.scale), "left")}
-	var lifetimes []Operation
+	d.must(write(protocol.OpSet, tree.ArrayValue(series(n, word)...), a.base.Child("words")...))
+	d.must(write(protocol.OpSet, tree.ArrayValue(slices.Repeat([]tree.Value{record}, n/5)...), a.base.Child("records")...))
+	d.must(write(protocol.OpSet, numbered(n), a.base.Child("owners")...), write(protocol.OpSet, tree.IntValue(0), a.base.Child("n")...))
+	onLeave := []protocol.Operation{write(protocol.OpCreate, nulls(100_000/a.scale), "left")}
+	var lifetimes []protocol.Operation
 	for i := range min(4*a.count(0, 7500), 30_000/len(a.base)) {
 		owner := a.base.Child("owners", strconv.Itoa(i))
-		lifetimes = append(lifetimes, Operation{Kind: OpKeepWhile, Path: a.base.Child("words"), Keeper: owner})
+		lifetimes = append(lifetimes, protocol.Operation{Kind: protocol.OpKeepWhile, Path: a.base.Child("words"), Keeper: owner})
 		if i < 4 {
-			d.must(Operation{Kind: OpOnLeave, Path: owner, Leave: onLeave})
+			d.must(protocol.Operation{Kind: protocol.OpOnLeave, Path: owner, Leave: onLeave})
 		}
 	}
 	for part := range slices.Chunk(lifetimes, max(a.count(0, 512)/2, 8)) {
@@ -66,91 +67,91 @@ func (a *adversary) value(n int) tree.Value {
 }
 
 // operations generates operations of one kind, which together fit into one command.
-func (a *adversary) operations(kind OperationKind) []Operation {
+func (a *adversary) operations(kind protocol.OperationKind) []protocol.Operation {
 	n := []int{1, 16, a.count(0, MaxOperations/2)}[a.IntN(3)]
-	if kind == OpDeleteWhenEmpty {
+	if kind == protocol.OpDeleteWhenEmpty {
 		n = n/2 + 1 // each needs another operation that creates its object
 	}
 	value := a.value([]int{400_000, 900_000, 3_000_000}[a.IntN(3)] / a.scale / n)
 	target := []string{"words", "records", "owners"}[a.IntN(3)]
 	between := a.IntN(2) == 0
-	var operations []Operation
+	var operations []protocol.Operation
 	for i := range n {
-		o := Operation{Kind: kind, Path: a.base.Child(target), Value: value}
+		o := protocol.Operation{Kind: kind, Path: a.base.Child(target), Value: value}
 		child := a.base.Child("owners", strconv.Itoa(i))
 		switch kind {
-		case OpInsert:
+		case protocol.OpInsert:
 			o.Path = a.base.Child("new", strconv.Itoa(i))
-		case OpSet, OpUpdate, OpReplace, OpPut, OpUnion, OpDifference:
+		case protocol.OpSet, protocol.OpUpdate, protocol.OpReplace, protocol.OpPut, protocol.OpUnion, protocol.OpDifference:
 			if between {
 				o.Value = tree.ArrayValue(word(i))
 			}
-		case OpRemoveAt:
+		case protocol.OpRemoveAt:
 			o.Value = tree.IntValue(0)
-		case OpRemove:
+		case protocol.OpRemove:
 			if n > 1 {
 				o.Path = child
 			}
-		case OpAdd, OpMin, OpMax:
+		case protocol.OpAdd, protocol.OpMin, protocol.OpMax:
 			o.Path, o.Value = a.base.Child([]string{"n", target}[i/max(n-1, 1)]), tree.IntValue(1)
-		case OpExpire, OpEphemeral:
+		case protocol.OpExpire, protocol.OpEphemeral:
 			o.Path, o.Value = child, tree.IntValue(1)
-		case OpDeleteWhenEmpty:
+		case protocol.OpDeleteWhenEmpty:
 			o.Path = a.base.Child("new", strconv.Itoa(i), "a", "a", "a")
-			operations = append(operations, write(OpSet, parseValue(a.t, `{}`), o.Path...))
-		case OpKeepWhile:
+			operations = append(operations, write(protocol.OpSet, parseValue(a.t, `{}`), o.Path...))
+		case protocol.OpKeepWhile:
 			o.Path, o.Keeper = child, a.base.Child("records", strconv.Itoa(i))
-		case OpOnLeave:
-			o.Path, o.Leave = child, []Operation{write(OpSet, a.value(min(value.Len(), 200_000)), "left")}
-		case OpQuota:
+		case protocol.OpOnLeave:
+			o.Path, o.Leave = child, []protocol.Operation{write(protocol.OpSet, a.value(min(value.Len(), 200_000)), "left")}
+		case protocol.OpQuota:
 			o.Path, o.Value = a.base.Child(strconv.Itoa(i%MaxQuotas)), Quota{Items: uint64(1 + i)}.Value()
-		case OpSettings:
+		case protocol.OpSettings:
 			o.Path, o.Value = nil, Settings{Watches: 1 + i}.Value()
-		case OpDeclare:
-			o = Declare{Path: o.Path, Kind: "k" + strconv.Itoa(i%MaxKinds), Optional: true}.Operation()
-		case OpCompactHistory:
+		case protocol.OpDeclare:
+			o = protocol.Declare{Path: o.Path, Kind: "k" + strconv.Itoa(i%MaxKinds), Optional: true}.Operation()
+		case protocol.OpCompactHistory:
 			o.Path, o.Value = nil, tree.IntValue(1)
 		}
 		if operations = append(operations, o); between {
-			operations = append(operations, write(OpAdd, tree.IntValue(1), a.base.Child("n")...))
+			operations = append(operations, write(protocol.OpAdd, tree.IntValue(1), a.base.Child("n")...))
 		}
 	}
 	return operations
 }
 
 // conditions generates many conditions of one kind, which hold unless they are too large.
-func (a *adversary) conditions(kind ConditionKind, state *tree.Tree) []Condition {
-	c := Condition{Kind: kind, Path: a.base.Child([]string{"words", "records"}[a.IntN(2)]), Revision: state.Revision()}
+func (a *adversary) conditions(kind protocol.ConditionKind, state *tree.Tree) []protocol.Condition {
+	c := protocol.Condition{Kind: kind, Path: a.base.Child([]string{"words", "records"}[a.IntN(2)]), Revision: state.Revision()}
 	item, _ := state.Get(c.Path)
 	switch kind {
-	case CondMissing:
+	case protocol.CondMissing:
 		c.Path = c.Path.Child("absent")
-	case CondHeld:
+	case protocol.CondHeld:
 		c.Revision = item.Created()
-	case CondFieldsUnmodified:
+	case protocol.CondFieldsUnmodified:
 		c.Fields = []string{"absent"}
 		c.Path, c.Revision = a.base, state.Revision()
-	case CondSearched:
+	case protocol.CondSearched:
 		c.Revision, c.Searched = 0, searchedFor(a.t, -1) // every entry is newer
-	case CondEquals:
+	case protocol.CondEquals:
 		c.Value = item.Value()
-	case CondResult:
+	case protocol.CondResult:
 		operands := strings.Repeat("1,", []int{0, 100, 400_000 / a.scale}[a.IntN(3)])
 		shape := []string{`"$value"`, `{"_":"$count"}`, `{"_":1,"order":["b"]}`, `{"_":"$key","limit":1,"where":{"":{"in":[` + operands + `0]}}}`}[a.IntN(4)]
 		query, err := tree.ParseQuery(fmt.Appendf(nil, `{"_":"$at","path":%q,"query":%s}`, c.Path, shape))
 		if err != nil {
 			a.t.Fatal(err)
 		}
-		c = Condition{Kind: kind, Query: query, Sum: SumResult(query.Eval(state))}
+		c = protocol.Condition{Kind: kind, Query: query, Sum: protocol.SumResult(query.Eval(state))}
 	}
-	return slices.Repeat([]Condition{c}, a.count(len(appendCondition(nil, c)), []int{8, MaxOperations}[a.IntN(2)]))
+	return slices.Repeat([]protocol.Condition{c}, a.count(len(protocol.AppendBody(nil, protocol.Transaction{Conditions: []protocol.Condition{c}}))-len(protocol.AppendBody(nil, protocol.Transaction{})), []int{8, MaxOperations}[a.IntN(2)]))
 }
 
 // measure applies a transaction to a copy of the machine's state, and checks that the
 // meter stayed within its budgets and accounted for the memory that was allocated.
-func measure(t *testing.T, d *driver, name string, transaction Transaction) {
+func measure(t *testing.T, d *driver, name string, transaction protocol.Transaction) {
 	state := d.State()
-	b := &batch{known: KnownLevel, state: state, draft: state.draft(), sessions: d.sessions}
+	b := &batch{known: protocol.KnownLevel, state: state, draft: state.draft(), sessions: d.sessions}
 	b.draft.keepJournal(defaultJournalLimit)
 	command := d.encode(transaction)
 	var before, after runtime.MemStats
@@ -163,9 +164,9 @@ func measure(t *testing.T, d *driver, name string, transaction Transaction) {
 	report := fmt.Sprintf("%s: code %d, %d bytes, cost %d, cleanup %d, %d bytes allocated", name, answer.Code, len(command), cost.spent, cost.cleanup, allocated)
 	t.Log(report)
 	switch {
-	case answer.Code == CodeInvalid:
+	case answer.Code == protocol.CodeInvalid:
 		t.Errorf("%s: the command is invalid", report)
-	case answer.Code == CodeOK && cost.spent > MaxCost+MaxCost/16, cost.cleanup > MaxCost+2*maxCleanup:
+	case answer.Code == protocol.CodeOK && cost.spent > MaxCost+MaxCost/16, cost.cleanup > MaxCost+2*maxCleanup:
 		t.Errorf("%s: over budget", report)
 	case int64(allocated) > 4*min(cost.spent+cost.finished+cost.cleanup, MaxCost)+1<<20:
 		t.Errorf("%s: work was not charged", report)
@@ -175,15 +176,15 @@ func measure(t *testing.T, d *driver, name string, transaction Transaction) {
 func TestExpensiveCommandsStayWithinTheBudget(t *testing.T) {
 	for seed := range uint64(tier.Pick(1, 3)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			a, d := newAdversary(t, seed, tier.Pick(256, 1)), newDriver(t, KnownLevel)
+			a, d := newAdversary(t, seed, tier.Pick(256, 1)), newDriver(t, protocol.KnownLevel)
 			a.state(d)
-			for kind := OpSet; kind.known(); kind++ {
-				measure(t, d, kind.String(), Transaction{Operations: a.operations(kind)})
+			for kind := protocol.OpSet; kind.Known(); kind++ {
+				measure(t, d, kind.String(), protocol.Transaction{Operations: a.operations(kind)})
 			}
-			for kind := CondExists; kind.known(); kind++ {
-				measure(t, d, kind.String(), Transaction{Conditions: a.conditions(kind, d.State().Tree)})
+			for kind := protocol.CondExists; kind.Known(); kind++ {
+				measure(t, d, kind.String(), protocol.Transaction{Conditions: a.conditions(kind, d.State().Tree)})
 			}
-			d.must(write(OpRemove, tree.Value{}, a.base...))
+			d.must(write(protocol.OpRemove, tree.Value{}, a.base...))
 			if peak := d.drain(); peak > 2*MaxCost || d.item("left").Len() == 0 {
 				t.Errorf("a tick allocated %d bytes; %d on-leave operations ran", peak, d.item("left").Len())
 			}

@@ -6,32 +6,33 @@ import (
 	"slices"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // goldenDeclarations has one declaration of each class, in the order of a listing.
 var goldenDeclarations = []Declaration{
-	{tree.Path{"visits"}, "counter", ClassData},
-	{tree.Path{"ids"}, "ids", ClassSequence},
-	{tree.Path{"locks", "report"}, "lock", ClassLive},
-	{tree.Path{"mail"}, "queue", ClassProgress},
+	{Path: tree.Path{"visits"}, Kind: "counter", Class: protocol.ClassData},
+	{Path: tree.Path{"ids"}, Kind: "ids", Class: protocol.ClassSequence},
+	{Path: tree.Path{"locks", "report"}, Kind: "lock", Class: protocol.ClassLive},
+	{Path: tree.Path{"mail"}, Kind: "queue", Class: protocol.ClassProgress},
 }
 
-// declaringCommand creates the items of goldenDeclarations, and uses every field of a [Declare].
-func declaringCommand(t *testing.T) Transaction {
-	return Transaction{Operations: append(leasedInsert(tree.IntValue(1), "locks", "report", "holder"),
-		Operation{Kind: OpDeleteWhenEmpty, Path: tree.Path{"locks", "report"}},
+// declaringCommand creates the items of goldenDeclarations, and uses every field of a [protocol.Declare].
+func declaringCommand(t *testing.T) protocol.Transaction {
+	return protocol.Transaction{Operations: append(leasedInsert(tree.IntValue(1), "locks", "report", "holder"),
+		protocol.Operation{Kind: protocol.OpDeleteWhenEmpty, Path: tree.Path{"locks", "report"}},
 		set(t, "visits", `3`), set(t, "ids", `100`), set(t, "mail", `{"tasks":{"1":2}}`),
-		Declare{Declaration: goldenDeclarations[0], Adopt: 300}.Operation(),
-		Declare{Declaration: goldenDeclarations[1], Optional: true}.Operation(),
-		Declare{Declaration: goldenDeclarations[2], Need: NeedRoom}.Operation(),
-		Declare{Declaration: goldenDeclarations[3], Need: NeedSpare}.Operation(),
+		protocol.Declare{Declaration: goldenDeclarations[0], Adopt: 300}.Operation(),
+		protocol.Declare{Declaration: goldenDeclarations[1], Optional: true}.Operation(),
+		protocol.Declare{Declaration: goldenDeclarations[2], Need: protocol.NeedRoom}.Operation(),
+		protocol.Declare{Declaration: goldenDeclarations[3], Need: protocol.NeedSpare}.Operation(),
 	)}
 }
 
 func declaringMachine(t *testing.T) *Machine {
-	d := newDriver(t, DeclareLevel)
-	if answer, _ := d.send(d.encode(declaringCommand(t))); answer.Code != CodeOK {
+	d := newDriver(t, protocol.DeclareLevel)
+	if answer, _ := d.send(d.encode(declaringCommand(t))); answer.Code != protocol.CodeOK {
 		t.Fatalf("the declarations were rejected: %+v", answer)
 	}
 	return d.Machine
@@ -39,8 +40,8 @@ func declaringMachine(t *testing.T) *Machine {
 
 func TestDeclareCommandFormatV1(t *testing.T) {
 	want := declaringCommand(t)
-	mustBeGolden(t, "command_declare.v1", transactionCommand(Header{4096, 300, 299}, want))
-	got, err := DecodeCommand(golden(t, "command_declare.v1"))
+	mustBeGolden(t, "command_declare.v1", transactionCommand(protocol.Header{Session: 4096, Sequence: 300, Floor: 299}, want))
+	got, err := protocol.DecodeCommand(golden(t, "command_declare.v1"))
 	if err != nil || !reflect.DeepEqual(got.Operations, want.Operations) {
 		t.Errorf("read as %+v with error %v", got, err)
 	}
@@ -64,7 +65,7 @@ func TestBackupWithDeclarationsStaysReadable(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustBeBackup(t, got, want)
-	if !reflect.DeepEqual(got.Declarations(), goldenDeclarations) || got.Level() != DeclareLevel {
-		t.Errorf("read the declarations %v and level %d, want %v and %d", got.Declarations(), got.Level(), goldenDeclarations, DeclareLevel)
+	if !reflect.DeepEqual(got.Declarations(), goldenDeclarations) || got.Level() != protocol.DeclareLevel {
+		t.Errorf("read the declarations %v and level %d, want %v and %d", got.Declarations(), got.Level(), goldenDeclarations, protocol.DeclareLevel)
 	}
 }

@@ -6,19 +6,11 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
-// The lifetime index has one trie of declared paths for each kind:
-//
-//	declared.KIND.KEY1...KEYn     the Class of the path KEY1...KEYn
-//	declared.KIND/n.KEY1...KEYn   the same, if the first trie had a path above or below it
-//
-// Paths of one length cannot nest, so each path is a leaf, and no trie has an empty object. A listing therefore
-// visits only what it returns, and removing a subtree removes one item from each trie.
-const indexDeclared = "declared"
-
-var atDeclared = tree.Path{indexDeclared}
+var atDeclared = tree.Path{protocol.IndexDeclared}
 
 // maxTries bounds the tries for nested paths, because each write looks into every trie.
 const maxTries = 2 * MaxKinds
@@ -90,7 +82,7 @@ func (x declarations) admitsKind(kind string) bool {
 func (x declarations) covering(path tree.Path) (found Declaration, ok bool) {
 	for name, trie := range x.Children() {
 		if node, depth := descend(trie, path); node.IsLeaf() && depth > len(found.Path) {
-			found, ok = Declaration{path[:depth:depth], kindOfTrie(name), classOf(node)}, true
+			found, ok = Declaration{Path: path[:depth:depth], Kind: kindOfTrie(name), Class: classOf(node)}, true
 		}
 	}
 	return found, ok
@@ -107,8 +99,8 @@ func (x declarations) anyBelow(path tree.Path) bool {
 }
 
 // obstacle returns a declaration that rules out another one at path.
-func (x declarations) obstacle(path tree.Path, level Level) (Declaration, bool) {
-	if level < NestingLevel {
+func (x declarations) obstacle(path tree.Path, level protocol.Level) (Declaration, bool) {
+	if level < protocol.NestingLevel {
 		return x.overlapping(path)
 	}
 	other, ok := x.covering(path)
@@ -134,7 +126,7 @@ func leaves(trie string, node tree.Item, path, after tree.Path) iter.Seq[Declara
 	var walk func(node tree.Item, path, after tree.Path, yield func(Declaration) bool) bool
 	walk = func(node tree.Item, path, after tree.Path, yield func(Declaration) bool) bool {
 		if node.IsLeaf() {
-			return yield(Declaration{slices.Clone(path), kind, classOf(node)})
+			return yield(Declaration{Path: slices.Clone(path), Kind: kind, Class: classOf(node)})
 		}
 		position := 0
 		if len(after) > 0 {
@@ -245,7 +237,7 @@ func (f DeclarationFilter) resume(kind string, leaf bool) (after tree.Path, sele
 func (s State) Declared(path tree.Path) (Declaration, bool) { return s.declarations().covering(path) }
 
 func declaredAt(kind string, path tree.Path) tree.Path {
-	return append(append(make(tree.Path, 0, len(path)+3), indexDeclared, kind), path...)
+	return append(append(make(tree.Path, 0, len(path)+3), protocol.IndexDeclared, kind), path...)
 }
 
 // declare records a declaration, unless its item is missing or another declaration is in the way.
@@ -265,17 +257,17 @@ func (d *Draft) declare(declaration Declaration) {
 			return
 		}
 	}
-	d.cost.charge(recordCost + pathCost(declaration.Path))
+	d.cost.charge(protocol.RecordCost + pathCost(declaration.Path))
 	d.lifetimes.set(declaredAt(name, declaration.Path), tree.IntValue(int64(declaration.Class)))
 }
 
 // dropDeclarations removes the declarations of the items that o has just removed.
-func (d *Draft) dropDeclarations(o Operation) {
-	merges := o.Kind == OpSet || o.Kind == OpUpdate
+func (d *Draft) dropDeclarations(o protocol.Operation) {
+	merges := o.Kind == protocol.OpSet || o.Kind == protocol.OpUpdate
 	switch o.Kind {
-	case OpSet, OpUpdate, OpReplace, OpPut, OpRemove, OpDelete, OpUnion, OpDifference, OpRemoveAt:
-	case OpPersist:
-		if d.level >= NestingLevel {
+	case protocol.OpSet, protocol.OpUpdate, protocol.OpReplace, protocol.OpPut, protocol.OpRemove, protocol.OpDelete, protocol.OpUnion, protocol.OpDifference, protocol.OpRemoveAt:
+	case protocol.OpPersist:
+		if d.level >= protocol.NestingLevel {
 			above, _ := d.declarations().covering(o.Path)
 			d.noteTouched(above)
 		}
@@ -293,11 +285,11 @@ func (d *Draft) dropDeclarations(o Operation) {
 			item, _ := d.edit.Get(o.Path)
 			stale = d.findStale(stale, declaredAt(kind, o.Path), node, item, o.Value, merges)
 		} else if node.IsLeaf() {
-			d.noteTouched(Declaration{o.Path[:depth], kindOfTrie(kind), classOf(node)})
+			d.noteTouched(Declaration{Path: o.Path[:depth], Kind: kindOfTrie(kind), Class: classOf(node)})
 		}
 	}
 	for _, at := range stale {
-		d.cost.charge(recordCost + pathCost(at))
+		d.cost.charge(protocol.RecordCost + pathCost(at))
 		d.noteLost(at)
 		d.undeclare(at)
 	}
@@ -317,14 +309,14 @@ func (d *Draft) undeclare(at tree.Path) {
 // items are missing. item is that of node. If merged is true, value was merged into item, which can remove
 // something only below the keys of value.
 func (d *Draft) findStale(stale []tree.Path, at tree.Path, node, item tree.Item, value tree.Value, merged bool) []tree.Path {
-	d.cost.charge(lookupCost)
+	d.cost.charge(protocol.LookupCost)
 	switch {
 	case !item.Exists(), !node.IsLeaf() && item.Len() == 0:
 		return append(stale, slices.Clone(at))
-	case node.IsLeaf() && classOf(node) == ClassSequence:
+	case node.IsLeaf() && classOf(node) == protocol.ClassSequence:
 		d.noteLost(at)
 	case node.IsLeaf():
-		d.noteTouched(Declaration{slices.Clone(at[2:]), kindOfTrie(at[1]), classOf(node)})
+		d.noteTouched(Declaration{Path: slices.Clone(at[2:]), Kind: kindOfTrie(at[1]), Class: classOf(node)})
 	case merged && value.Kind() == tree.Object:
 		for key, member := range value.Members() {
 			if below, declared := node.Child(key); declared {
@@ -354,7 +346,7 @@ func (d *Draft) noteLost(at tree.Path) {
 		}
 	}
 	if node.IsLeaf() {
-		d.removed.recipes = append(d.removed.recipes, Declaration{path, kindOfTrie(kind), classOf(node)})
+		d.removed.recipes = append(d.removed.recipes, Declaration{Path: path, Kind: kindOfTrie(kind), Class: classOf(node)})
 		return
 	}
 	// The write has not paid for listing a subtree, and may still fail.
@@ -375,7 +367,9 @@ func (d *Draft) lostRecipes() []Declaration {
 // declared, and is about to be deleted because it is empty. A revert then does not bring back the work
 // that the recipe has finished, although the declaration is gone.
 func (d *Draft) noteFinished(path tree.Path, item tree.Item) {
-	if slices.ContainsFunc(d.declaring, func(declare Declare) bool { return declare.Class == ClassProgress && declare.Path.Equal(path) }) {
+	if slices.ContainsFunc(d.declaring, func(declare protocol.Declare) bool {
+		return declare.Class == protocol.ClassProgress && declare.Path.Equal(path)
+	}) {
 		d.removed.temporary = append(d.removed.temporary, lifetime{path: path, created: item.Created()})
 	}
 }

@@ -1,6 +1,9 @@
 package fsm
 
-import "example.com/gstate/tree"
+import (
+	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/tree"
+)
 
 // A live recipe consists of its entries: the leased or owned items at or below its path that belong to no nested
 // recipe. From NestingLevel on, its declaration ends with the last entry, even if data keeps its item in the tree.
@@ -14,7 +17,7 @@ const maxExaminedRecords = 256
 // noteTouched tracks a recipe from which the current change may have removed an entry.
 func (d *Draft) noteTouched(r Declaration) {
 	touched := d.removed.touched
-	if r.Class == ClassLive && d.level >= NestingLevel && (len(touched) == 0 || !touched[len(touched)-1].Path.Equal(r.Path)) {
+	if r.Class == protocol.ClassLive && d.level >= protocol.NestingLevel && (len(touched) == 0 || !touched[len(touched)-1].Path.Equal(r.Path)) {
 		d.removed.touched = append(touched, r)
 	}
 }
@@ -26,7 +29,7 @@ func (d *Draft) endTouched() {
 		if spent > maxCleanup {
 			return
 		}
-		if spent += lookupCost + pathCost(r.Path); d.declarations().has(r) && !d.mayHaveEntry(r.Path, &spent) {
+		if spent += protocol.LookupCost + pathCost(r.Path); d.declarations().has(r) && !d.mayHaveEntry(r.Path, &spent) {
 			at := d.declarations().locate(r)
 			d.noteLost(at)
 			d.undeclare(at)
@@ -37,12 +40,12 @@ func (d *Draft) endTouched() {
 // endIdle ends all live recipes without an entry, which an earlier feature level or its backup may have left on data.
 // Like that of a restore, its cost is bounded by the size of the state.
 func (d *Draft) endIdle() {
-	if d.level < NestingLevel {
+	if d.level < protocol.NestingLevel {
 		return
 	}
 	var idle []Declaration
 	for r := range d.declarations().all() {
-		if r.Class == ClassLive && !d.mayHaveEntry(r.Path, new(int64)) {
+		if r.Class == protocol.ClassLive && !d.mayHaveEntry(r.Path, new(int64)) {
 			idle = append(idle, r)
 		}
 	}
@@ -68,11 +71,11 @@ func (d *Draft) mayHaveEntry(path tree.Path, spent *int64) bool {
 			if examined++; examined > maxExaminedRecords {
 				return true
 			}
-			if *spent += lookupCost; !isTemporary(records, record) && !has(record, fieldOwners) {
+			if *spent += protocol.LookupCost; !isTemporary(records, record) && !has(record, fieldOwners) {
 				continue
 			}
 			entry := decodeLifetime(record)
-			*spent += checkCost + pathCost(entry.path)
+			*spent += protocol.CheckCost + pathCost(entry.path)
 			if owner, _ := d.declarations().covering(entry.path); owner.Path.Equal(path) && d.alive(entry) {
 				return true
 			}

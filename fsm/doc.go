@@ -4,7 +4,8 @@
 // # What a program uses
 //
 // A program rarely imports this package. It uses package cluster, which handles sessions, retries
-// and feature levels, and which has aliases for these types. Their fields and methods are documented here:
+// and feature levels, and which has aliases for these types. Their fields and methods are documented here
+// or in package [protocol]:
 //
 //   - [Error] says why a write was rejected, and [QuotaError] which quota it exceeded.
 //   - [Quota] limits a subtree, and [Usage] is what the subtree uses.
@@ -19,16 +20,8 @@
 //
 // All other names are exported for gstate's own packages, and can change in any release.
 //
-// A write is encoded like this:
-//
-//	body, err := fsm.EncodeBody(fsm.Transaction{Operations: operations})
-//	header := fsm.Header{Session: session, Sequence: 7, Floor: 5}
-//	command := fsm.AppendCommand(nil, fsm.KindApply, header, body)
-//	entry := fsm.EncodeEntry([][]byte{command})
-//
-// The entry is passed to raft.Apply, and the future's response is an [Applied]. An
-// entry is a batch of commands, not a transaction: each [Command] is applied in
-// order and gets its own [Answer].
+// Package [protocol] defines and encodes the commands. An entry is passed to raft.Apply, and the
+// future's response is an [Applied], which has an answer for each of the entry's commands.
 //
 // # Guarantees
 //
@@ -62,9 +55,8 @@
 //
 // # Concurrency
 //
-// Raft calls a [Machine] from one goroutine. [Machine.State] and the encoding and
-// decoding functions are safe for concurrent use. A snapshot is persisted on
-// another goroutine while entries are being applied. The package starts no
+// Raft calls a [Machine] from one goroutine. [Machine.State] is safe for concurrent use.
+// A snapshot is persisted on another goroutine while entries are being applied. The package starts no
 // goroutines.
 //
 // # Files
@@ -72,16 +64,13 @@
 // Files with the same prefix belong together. Start with machine and batch, which
 // apply entries and publish the [State].
 //
-//   - entry, command, answer and decoder define and encode commands and their
-//     results. text prints commands.
-//   - transaction, condition, operation, atomic and array_set apply a write, and
-//     savepoint rolls it back.
+//   - transaction, condition, atomic and array_set apply a write, and savepoint rolls it back.
 //   - session and idempotency_key recognize a repeated write.
 //   - lifetime has leases, ephemeral items, owners and on-leave operations.
 //   - cost, memory and quota enforce the limits.
 //   - declaration records the paths of recipes, and coordination gives their writes
 //     room beyond the limits. DESIGN.md explains that room.
-//   - settings, level and audit hold the cluster's settings, feature level and audit
+//   - settings and audit hold the cluster's settings, feature level and audit
 //     trail.
 //   - change and stamp describe a revision, and history has cursors and compaction.
 //   - snapshot and backup save the state, restore and revert bring back an earlier

@@ -6,26 +6,27 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // Two nodes insert at the same path. The example omits Raft, which would order their commands.
 func Example() {
 	machine := fsm.New(nil)
-	open := fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)
+	open := protocol.AppendCommand(nil, protocol.KindOpenSession, protocol.Header{}, nil)
 	sessions := apply(machine, 1, open, open)
 
-	operations := []fsm.Operation{{Kind: fsm.OpInsert, Path: tree.Path{"lock"}, Value: tree.StringValue("held")}}
-	transaction := fsm.Transaction{Operations: operations}
-	body, err := fsm.EncodeBody(transaction)
+	operations := []protocol.Operation{{Kind: protocol.OpInsert, Path: tree.Path{"lock"}, Value: tree.StringValue("held")}}
+	transaction := protocol.Transaction{Operations: operations}
+	body, err := protocol.EncodeBody(transaction)
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
 	var commands [][]byte
 	for _, opened := range sessions {
-		header := fsm.Header{Session: opened.Detail, Sequence: 1, Floor: 1}
-		commands = append(commands, fsm.AppendCommand(nil, fsm.KindApply, header, body))
+		header := protocol.Header{Session: opened.Detail, Sequence: 1, Floor: 1}
+		commands = append(commands, protocol.AppendCommand(nil, protocol.KindApply, header, body))
 	}
 	for _, answer := range apply(machine, 2, commands...) {
 		fmt.Println(answer.Explain(transaction))
@@ -41,7 +42,7 @@ func Example() {
 }
 
 // apply applies one entry and returns the results of its commands.
-func apply(machine *fsm.Machine, index uint64, commands ...[]byte) []fsm.Answer {
-	log := &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: fsm.EncodeEntry(commands)}
+func apply(machine *fsm.Machine, index uint64, commands ...[]byte) []protocol.Answer {
+	log := &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: protocol.EncodeEntry(commands)}
 	return machine.Apply(log).(fsm.Applied).Answers
 }

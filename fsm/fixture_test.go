@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -59,23 +60,25 @@ func restored(t testing.TB, snapshot []byte) *Machine {
 
 // commandLog returns a log entry of term 1 that contains the commands.
 func commandLog(index uint64, commands ...[]byte) *raft.Log {
-	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: EncodeEntry(commands)}
+	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: protocol.EncodeEntry(commands)}
 }
 
 // openCommand returns the command that opens a session.
-func openCommand() []byte { return AppendCommand(nil, KindOpenSession, Header{}, nil) }
-
-// applyCommand encodes a KindApply command without validating it.
-func applyCommand(header Header, conditions []Condition, operations []Operation) []byte {
-	return transactionCommand(header, Transaction{Conditions: conditions, Operations: operations})
+func openCommand() []byte {
+	return protocol.AppendCommand(nil, protocol.KindOpenSession, protocol.Header{}, nil)
 }
 
-func transactionCommand(header Header, t Transaction) []byte {
-	return AppendCommand(nil, KindApply, header, appendBody(nil, t))
+// applyCommand encodes a KindApply command without validating it.
+func applyCommand(header protocol.Header, conditions []protocol.Condition, operations []protocol.Operation) []byte {
+	return transactionCommand(header, protocol.Transaction{Conditions: conditions, Operations: operations})
+}
+
+func transactionCommand(header protocol.Header, t protocol.Transaction) []byte {
+	return protocol.AppendCommand(nil, protocol.KindApply, header, protocol.AppendBody(nil, t))
 }
 
 // applied applies one entry, which must not stop the machine.
-func applied(t testing.TB, m *Machine, log *raft.Log) []Answer {
+func applied(t testing.TB, m *Machine, log *raft.Log) []protocol.Answer {
 	t.Helper()
 	response := m.Apply(log).(Applied)
 	if response.Err != nil {
@@ -109,7 +112,7 @@ func parseValue(t testing.TB, json string) tree.Value {
 }
 
 // set returns a set operation.
-func set(t testing.TB, path, json string) Operation {
+func set(t testing.TB, path, json string) protocol.Operation {
 	t.Helper()
-	return Operation{Kind: OpSet, Path: parsePath(t, path), Value: parseValue(t, json)}
+	return protocol.Operation{Kind: protocol.OpSet, Path: parsePath(t, path), Value: parseValue(t, json)}
 }

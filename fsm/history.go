@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -11,13 +12,10 @@ import (
 
 // OutlineLevel is the feature level from which the history keeps the paths of a change that is too large for it.
 // It does not affect the state, but members of earlier releases could not read such a history.
-const OutlineLevel Level = 6
-
-// MaxCursors is the maximum number of cursors.
-const MaxCursors = 4096
+const OutlineLevel protocol.Level = 6
 
 // Cursor is an item that holds the revision up to which a consumer has processed the changes.
-// Nodes try to retain the history after that revision. [OpHoldHistory] registers a cursor,
+// Nodes try to retain the history after that revision. [protocol.OpHoldHistory] registers a cursor,
 // and it has no effect while the item is missing or is not a revision of the tree.
 type Cursor struct {
 	// Path is the path of the item.
@@ -45,7 +43,7 @@ func cursorPath(registered tree.Item) tree.Path {
 	return path
 }
 
-// Compacted returns the highest revision of any [OpCompactHistory], or 0. Nodes do not serve
+// Compacted returns the highest revision of any [protocol.OpCompactHistory], or 0. Nodes do not serve
 // earlier revisions.
 func (s State) Compacted() uint64 { return compactedIn(s.Settings) }
 
@@ -70,7 +68,7 @@ func (d *Draft) holdHistory(path tree.Path) error {
 	key := tree.Path{settingCursors, itemKey(path)}
 	list, _ := d.settings.Get(key[:1])
 	if _, registered := list.Child(key[1]); !registered && list.Len() >= MaxCursors {
-		if err := d.cost.spend(MaxCursors*itemCost + int64(list.Bytes())); err != nil {
+		if err := d.cost.spend(MaxCursors*protocol.ItemCost + int64(list.Bytes())); err != nil {
 			return err
 		}
 		if !d.dropMissingCursors() {

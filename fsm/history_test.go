@@ -6,18 +6,21 @@ import (
 	"strconv"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 func TestCursorsAreTheRegisteredItemsThatHoldARevision(t *testing.T) {
 	d := NewDraft(tree.New())
-	apply := func(operations ...Operation) error {
-		transaction := Transaction{Operations: operations}
+	apply := func(operations ...protocol.Operation) error {
+		transaction := protocol.Transaction{Operations: operations}
 		return d.Apply(transaction).Explain(transaction)
 	}
-	hold := func(key string) Operation { return Operation{Kind: OpHoldHistory, Path: tree.Path{key}} }
-	put := func(key string, value tree.Value) Operation {
-		return Operation{Kind: OpPut, Path: tree.Path{key}, Value: value}
+	hold := func(key string) protocol.Operation {
+		return protocol.Operation{Kind: protocol.OpHoldHistory, Path: tree.Path{key}}
+	}
+	put := func(key string, value tree.Value) protocol.Operation {
+		return protocol.Operation{Kind: protocol.OpPut, Path: tree.Path{key}, Value: value}
 	}
 	if err := apply(hold("missing")); !errors.Is(err, tree.ErrNotFound) {
 		t.Errorf("a missing item: %v", err)
@@ -31,7 +34,7 @@ func TestCursorsAreTheRegisteredItemsThatHoldARevision(t *testing.T) {
 	if err := apply(put("more", values[0]), hold("more")); !errors.Is(err, tree.ErrTooLarge) {
 		t.Errorf("beyond the limit: %v", err)
 	}
-	if err := apply(hold("0"), Operation{Kind: OpRemove, Path: tree.Path{"9"}}, put("more", values[0]), hold("more")); err != nil {
+	if err := apply(hold("0"), protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"9"}}, put("more", values[0]), hold("more")); err != nil {
 		t.Errorf("after a removal: %v", err)
 	}
 	var got []string
@@ -46,14 +49,14 @@ func TestCursorsAreTheRegisteredItemsThatHoldARevision(t *testing.T) {
 func TestCompactedRevisionNeverDecreases(t *testing.T) {
 	d := NewDraft(tree.New())
 	for i := range int64(3) {
-		d.Apply(Transaction{Operations: []Operation{{Kind: OpPut, Path: tree.Path{"n"}, Value: tree.IntValue(i)}}})
+		d.Apply(protocol.Transaction{Operations: []protocol.Operation{{Kind: protocol.OpPut, Path: tree.Path{"n"}, Value: tree.IntValue(i)}}})
 	}
 	for _, step := range []struct {
 		revision int64
-		code     Code
+		code     protocol.Code
 		want     uint64
-	}{{2, CodeOK, 2}, {1, CodeOK, 2}, {4, CodeInvalid, 2}, {3, CodeOK, 3}} {
-		answer := d.Apply(Transaction{Operations: []Operation{{Kind: OpCompactHistory, Value: tree.IntValue(step.revision)}}})
+	}{{2, protocol.CodeOK, 2}, {1, protocol.CodeOK, 2}, {4, protocol.CodeInvalid, 2}, {3, protocol.CodeOK, 3}} {
+		answer := d.Apply(protocol.Transaction{Operations: []protocol.Operation{{Kind: protocol.OpCompactHistory, Value: tree.IntValue(step.revision)}}})
 		if got := compactedIn(d.settings); answer.Code != step.code || got != step.want || answer.Revision != 3 {
 			t.Errorf("compacting to %d: %+v, and the history starts at %d", step.revision, answer, got)
 		}

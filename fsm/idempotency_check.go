@@ -7,12 +7,13 @@ import (
 	"slices"
 	"strconv"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // indexStoredKeys checks the idempotency keys in the lifetime index of a snapshot, and returns their index.
 // The code in idempotency_store.go relies on all that it checks. The error wraps tree.ErrCorrupt.
-func indexStoredKeys(lives *tree.Tree, level Level) (*keyIndex, error) {
+func indexStoredKeys(lives *tree.Tree, level protocol.Level) (*keyIndex, error) {
 	index := new(keyIndex)
 	all, exists := lives.Get(atKeys)
 	if exists && all.Len() == 0 {
@@ -37,9 +38,9 @@ func indexStoredKeys(lives *tree.Tree, level Level) (*keyIndex, error) {
 }
 
 // load checks the hashes of the displaced keys in a lifetime index, and adds them to x, which is empty.
-func (x *displacedIndex) load(lives *tree.Tree, level Level) error {
+func (x *displacedIndex) load(lives *tree.Tree, level protocol.Level) error {
 	chunks, exists := lives.Get(atDisplaced)
-	if exists && (level < displacedKeyLevel || chunks.Len() == 0 || chunks.Len() > maxChunks) {
+	if exists && (level < protocol.DisplacedKeyLevel || chunks.Len() == 0 || chunks.Len() > maxChunks) {
 		return fmt.Errorf("%w: %d chunks at feature level %d", tree.ErrCorrupt, chunks.Len(), level)
 	}
 	// Each chunk began with a key, and each key with a revision.
@@ -71,7 +72,7 @@ func (x *displacedIndex) load(lives *tree.Tree, level Level) error {
 }
 
 // checkKeyGroup checks one group in a lifetime index of the given revision, and returns the N of each inline key.
-func checkKeyGroup(group tree.Item, revision uint64, level Level) (map[keyID]uint64, error) {
+func checkKeyGroup(group tree.Item, revision uint64, level protocol.Level) (map[keyID]uint64, error) {
 	order, _ := group.Child(keyOrder)
 	ids, _ := group.Child(keyIDs)
 	inline, split := make(map[keyID]uint64), make(map[keyID]bool)
@@ -81,7 +82,7 @@ func checkKeyGroup(group tree.Item, revision uint64, level Level) (map[keyID]uin
 			return nil, fmt.Errorf("%w: %q is not a revision from 1 to %d", tree.ErrCorrupt, name, revision)
 		}
 		id, record, ok := resolveKeyEntry(entry.Value(), ids)
-		if !ok || record.inline && level < inlineKeyLevel {
+		if !ok || record.inline && level < protocol.InlineKeyLevel {
 			return nil, fmt.Errorf("%w: entry %d is not a key of feature level %d", tree.ErrCorrupt, n, level)
 		}
 		if _, err := record.decode(); err != nil {

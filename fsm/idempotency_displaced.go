@@ -7,7 +7,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// From displacedKeyLevel on, a key that newer keys displace leaves its hash. A command with that key then gets
+// From DisplacedKeyLevel on, a key that newer keys displace leaves its hash. A command with that key then gets
 // CodeAnswered instead of being applied again. The hashes are in the keys' branch of the lifetime index:
 //
 //	keys.displaced.C   a chunk: 1 to chunkHashes hashes, as bytes. The numbers C are consecutive.

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -23,12 +24,12 @@ func (r *replica) displace(caller uint8, first int) {
 }
 
 // wasDisplaced reports whether each kind of attempt with key gets CodeAnswered, and changes nothing.
-func (r *replica) wasDisplaced(key *Key) bool {
+func (r *replica) wasDisplaced(key *protocol.Key) bool {
 	before := r.State()
 	for _, earliest := range []uint64{0, 1, before.Tree.Revision() + 1, math.MaxUint64} {
 		attempt := *key
 		attempt.Earliest = earliest
-		if !before.KeyWasDisplaced(attempt) || !before.KeyMayBeLost(attempt) || r.write(&attempt, increment).Code != CodeAnswered {
+		if !before.KeyWasDisplaced(attempt) || !before.KeyMayBeLost(attempt) || r.write(&attempt, increment).Code != protocol.CodeAnswered {
 			return false
 		}
 	}
@@ -36,24 +37,24 @@ func (r *replica) wasDisplaced(key *Key) bool {
 }
 
 func TestDisplacedKeyIsNotAppliedAgain(t *testing.T) {
-	for _, level := range []Level{inlineKeyLevel - 1, displacedKeyLevel - 1, displacedKeyLevel} {
+	for _, level := range []protocol.Level{protocol.InlineKeyLevel - 1, protocol.DisplacedKeyLevel - 1, protocol.DisplacedKeyLevel} {
 		r, key := newReplica(t, level), testKey(0, 0)
 		r.write(key, increment)
-		r.run(EncodeRaise(displacedKeyLevel))
+		r.run(protocol.EncodeRaise(protocol.DisplacedKeyLevel))
 		memory := r.State().Memory()
 		r.displace(0, 1)
-		submit := func(kind Kind) func([]byte, error) {
+		submit := func(kind protocol.Kind) func([]byte, error) {
 			return func(body []byte, err error) {
 				sequence := r.State().Index
-				got := r.run(AppendCommand(nil, kind, Header{r.session, sequence, sequence}, body))
-				if err != nil || got.Code != CodeOK {
+				got := r.run(protocol.AppendCommand(nil, kind, protocol.Header{Session: r.session, Sequence: sequence, Floor: sequence}, body))
+				if err != nil || got.Code != protocol.CodeOK {
 					t.Fatalf("%v: %v, %+v", kind, err, got)
 				}
 			}
 		}
 		restore := func() {
-			submit(KindStage)(EncodePart(Part{Restore: 7, Bytes: encodeBackup(t, Backup{Tree: r.State().Tree})}))
-			submit(KindRestoreAt)(EncodeRestoreAt(Parts{Restore: 7, Count: 1}, RestorePoint{}, nil))
+			submit(protocol.KindStage)(protocol.EncodePart(protocol.Part{Restore: 7, Bytes: encodeBackup(t, Backup{Tree: r.State().Tree})}))
+			submit(protocol.KindRestoreAt)(protocol.EncodeRestoreAt(protocol.Parts{Restore: 7, Count: 1}, protocol.RestorePoint{}, nil))
 		}
 		if r.State().Memory() != memory {
 			t.Errorf("the hashes count toward the state's size")
@@ -64,7 +65,7 @@ func TestDisplacedKeyIsNotAppliedAgain(t *testing.T) {
 				t.Errorf("a key of level %d, step %d: the key is not known as displaced", level, step)
 			}
 			first := r.write(testKey(0, 1000+step), increment)
-			if first.Code != CodeOK || r.write(testKey(0, 1000+step), increment).Revision != first.Revision {
+			if first.Code != protocol.CodeOK || r.write(testKey(0, 1000+step), increment).Revision != first.Revision {
 				t.Errorf("step %d: a new key gets %+v", step, first)
 			}
 		}
@@ -72,27 +73,27 @@ func TestDisplacedKeyIsNotAppliedAgain(t *testing.T) {
 }
 
 func TestDisplacedKeyLeavesNoHashBelowItsLevel(t *testing.T) {
-	r := newReplica(t, displacedKeyLevel-1)
+	r := newReplica(t, protocol.DisplacedKeyLevel-1)
 	r.displace(0, 0)
 	_, stored := r.State().Lives.Get(atDisplaced)
 	got := r.write(testKey(0, 0), increment)
-	if stored || got.Code != CodeOK {
+	if stored || got.Code != protocol.CodeOK {
 		t.Errorf("hashes are stored: %t, and the repetition gets %+v", stored, got)
 	}
 }
 
 func TestHashLivesForOneToTwoDays(t *testing.T) {
-	r := newReplica(t, displacedKeyLevel)
+	r := newReplica(t, protocol.DisplacedKeyLevel)
 	for round := range 2 { // the second begins with no hashes but a closed chunk
 		early, late := testKey(0, 1000*round), testKey(0, 1000*round+100)
 		r.displace(0, 1000*round)
-		r.run(EncodeTick(SessionTTL - 1)) // this time may have passed before the writes
+		r.run(protocol.EncodeTick(protocol.SessionTTL - 1)) // this time may have passed before the writes
 		r.displace(0, 1000*round+100)
 		for i, step := range []struct {
 			elapsed     uint64
 			early, late bool
-		}{{SessionTTL - 1, true, true}, {1, false, true}, {SessionTTL, false, false}} {
-			r.run(EncodeTick(step.elapsed))
+		}{{protocol.SessionTTL - 1, true, true}, {1, false, true}, {protocol.SessionTTL, false, false}} {
+			r.run(protocol.EncodeTick(step.elapsed))
 			r.reopen()
 			if r.wasDisplaced(early) != step.early || r.wasDisplaced(late) != step.late {
 				t.Errorf("round %d, step %d: %v", round, i, r.State().Lives.Root().Value())
@@ -129,7 +130,7 @@ func TestBudgetHoldsTheNewestHashesAndCoversTheHeap(t *testing.T) {
 	}
 	small := []budget{{0, 40_000, 1 << 20}}
 	for _, test := range tier.Pick(small, append(small, budget{1 << 20, 230_000, 4 << 20}, budget{4 << 20, 1_000_000, 16 << 20})) {
-		base, w := liveHeap(), newKeyedWriter(t, displacedKeyLevel, 1, test.capacity)
+		base, w := liveHeap(), newKeyedWriter(t, protocol.DisplacedKeyLevel, 1, test.capacity)
 		stored := test.hashes * 3 / 2
 		w.fillHashes(test.capacity, stored)
 		check := func(when string, kept int) {
@@ -140,7 +141,7 @@ func TestBudgetHoldsTheNewestHashesAndCoversTheHeap(t *testing.T) {
 				t.Errorf("capacity %d, %s: the hashes take %d bytes and count as %d", test.capacity, when, heap, counted)
 			}
 			for n := range stored + 10_000 {
-				got := s.KeyWasDisplaced(Key{ID: numberedID(n)})
+				got := s.KeyWasDisplaced(protocol.Key{ID: numberedID(n)})
 				if n >= stored-kept && got != (n < stored) || n < stored-kept*11/10 && got {
 					t.Fatalf("capacity %d, %s: hash %d of %d is stored: %t", test.capacity, when, n, stored, got)
 				}
@@ -151,7 +152,7 @@ func TestBudgetHoldsTheNewestHashesAndCoversTheHeap(t *testing.T) {
 		w.Machine = restored(t, persist(t, w.Machine))
 		check("after a snapshot", test.hashes)
 		for range 2 {
-			applied(t, w.Machine, commandLog(w.State().Index+1, EncodeTick(SessionTTL)))
+			applied(t, w.Machine, commandLog(w.State().Index+1, protocol.EncodeTick(protocol.SessionTTL)))
 		}
 		check("after their expiry", 0)
 	}
@@ -163,7 +164,7 @@ func TestBudgetHoldsTheNewestHashesAndCoversTheHeap(t *testing.T) {
 }
 
 func TestLowerCapacityDropsHashesGradually(t *testing.T) {
-	w := newKeyedWriter(t, displacedKeyLevel, 1, 0)
+	w := newKeyedWriter(t, protocol.DisplacedKeyLevel, 1, 0)
 	w.fillHashes(MaxKeyBytes, 60_000)
 	for i, fits := range []bool{false, false, true} {
 		applied(t, w.Machine, w.next(chunkHashes))
@@ -178,8 +179,8 @@ func TestHashesReplayDeterministically(t *testing.T) {
 	displaced := 0
 	for seed := range uint64(tier.Pick(4, 24)) {
 		plan := newKeyedPlan(t, seed, 800)
-		logs := plan.logs(inlineKeyLevel - 1)
-		logs[100] = commandLog(logs[100].Index, EncodeRaise(displacedKeyLevel))
+		logs := plan.logs(protocol.InlineKeyLevel - 1)
+		logs[100] = commandLog(logs[100].Index, protocol.EncodeRaise(protocol.DisplacedKeyLevel))
 		want := replay(t, New(nil), logs, 0)
 		replay(t, New(nil), logs, 7).mustEqual(t, want, fmt.Sprintf("seed %d in batches", seed))
 		for _, prefix := range []int{101, 300, 600} {
@@ -210,13 +211,13 @@ func TestHashesReplayDeterministically(t *testing.T) {
 }
 
 func TestReadersFindHashesWhileTheyExpire(t *testing.T) {
-	w := newKeyedWriter(t, displacedKeyLevel, 1, 0)
+	w := newKeyedWriter(t, protocol.DisplacedKeyLevel, 1, 0)
 	found := make(chan bool, 50)
 	for range cap(found) {
 		applied(t, w.Machine, w.next(8))
 		s, stored, unused := w.State(), w.key(w.written), w.key(w.written+1)
 		go func() { found <- s.KeyWasDisplaced(stored) && !s.KeyWasDisplaced(unused) }()
-		applied(t, w.Machine, commandLog(s.Index+1, EncodeTick(SessionTTL/2)))
+		applied(t, w.Machine, commandLog(s.Index+1, protocol.EncodeTick(protocol.SessionTTL/2)))
 	}
 	for range cap(found) {
 		if !<-found {
@@ -245,7 +246,7 @@ func (r *replica) restoreWith(items map[string]tree.Value) error {
 }
 
 func TestIndexFindsHashesWhenChunkNumbersWrap(t *testing.T) {
-	w := newKeyedWriter(t, displacedKeyLevel, 1, 0)
+	w := newKeyedWriter(t, protocol.DisplacedKeyLevel, 1, 0)
 	s := w.State()
 	d := s.draft()
 	d.lifetimes.set(atClosed, tree.IntValue(chunkMask-2))
@@ -256,7 +257,7 @@ func TestIndexFindsHashesWhenChunkNumbersWrap(t *testing.T) {
 	d.lifetimes.keys = s.keys
 	d.lifetimes.dropChunksUpTo(chunkMask + 1)
 	for n := range 6 * chunkHashes {
-		key := Key{ID: numberedID(n)}
+		key := protocol.Key{ID: numberedID(n)}
 		if !s.KeyWasDisplaced(key) || s.with(d).KeyWasDisplaced(key) != (n >= 3*chunkHashes) {
 			t.Fatalf("hash %d", n)
 		}
@@ -265,11 +266,11 @@ func TestIndexFindsHashesWhenChunkNumbersWrap(t *testing.T) {
 
 // Snapshots contain the hashes verbatim, so their layout is part of the format.
 func TestHashLayout(t *testing.T) {
-	r := newReplica(t, displacedKeyLevel)
+	r := newReplica(t, protocol.DisplacedKeyLevel)
 	for i := range byte(3) {
-		r.write(&Key{ID: keyID{0: 0xa0, 7: i, 8: 0x0b}, Earliest: math.MaxUint64}, increment)
+		r.write(&protocol.Key{ID: keyID{0: 0xa0, 7: i, 8: 0x0b}, Earliest: math.MaxUint64}, increment)
 		if i == 1 {
-			r.run(EncodeTick(1))
+			r.run(protocol.EncodeTick(1))
 		}
 	}
 	chunks, _ := r.State().Lives.Get(tree.Path{"keys", "displaced"})
@@ -285,7 +286,7 @@ func TestHashLayout(t *testing.T) {
 }
 
 func TestSnapshotWithDamagedHashesIsRejected(t *testing.T) {
-	r, old := newReplica(t, displacedKeyLevel), newReplica(t, displacedKeyLevel-1)
+	r, old := newReplica(t, protocol.DisplacedKeyLevel), newReplica(t, protocol.DisplacedKeyLevel-1)
 	r.displace(0, 0)
 	old.displace(0, 0)
 	chunks := func(size int, names ...string) map[string]tree.Value {

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -17,14 +18,14 @@ type replica struct {
 	session uint64
 }
 
-func newReplica(t *testing.T, level Level) *replica {
+func newReplica(t *testing.T, level protocol.Level) *replica {
 	r := &replica{t: t, Machine: New(nil)}
-	r.run(EncodeRaise(level))
+	r.run(protocol.EncodeRaise(level))
 	r.reopen()
 	return r
 }
 
-func (r *replica) run(command []byte) Answer {
+func (r *replica) run(command []byte) protocol.Answer {
 	r.t.Helper()
 	return applied(r.t, r.Machine, commandLog(r.State().Index+1, command))[0]
 }
@@ -35,17 +36,17 @@ func (r *replica) reopen() {
 	r.session = r.run(openCommand()).Detail
 }
 
-func (r *replica) write(key *Key, operations ...Operation) Answer {
+func (r *replica) write(key *protocol.Key, operations ...protocol.Operation) protocol.Answer {
 	r.t.Helper()
-	body, err := EncodeBody(Transaction{Operations: operations})
+	body, err := protocol.EncodeBody(protocol.Transaction{Operations: operations})
 	if err == nil && key != nil {
-		body, err = AppendKey(body, *key)
+		body, err = protocol.AppendKey(body, *key)
 	}
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	sequence := r.State().Index
-	return r.run(AppendCommand(nil, KindApply, Header{r.session, sequence, sequence}, body))
+	return r.run(protocol.AppendCommand(nil, protocol.KindApply, protocol.Header{Session: r.session, Sequence: sequence, Floor: sequence}, body))
 }
 
 func (r *replica) has(key string) bool {
@@ -53,19 +54,19 @@ func (r *replica) has(key string) bool {
 	return ok
 }
 
-var increment = Operation{Kind: OpAdd, Path: tree.Path{"n"}, Value: tree.IntValue(1)}
+var increment = protocol.Operation{Kind: protocol.OpAdd, Path: tree.Path{"n"}, Value: tree.IntValue(1)}
 
-func testKey(caller uint8, id int) *Key {
-	return &Key{Caller: caller, ID: [16]byte{caller, byte(id), byte(id >> 8)}, Earliest: math.MaxUint64, Capacity: 32 << 10}
+func testKey(caller uint8, id int) *protocol.Key {
+	return &protocol.Key{Caller: caller, ID: [16]byte{caller, byte(id), byte(id >> 8)}, Earliest: math.MaxUint64, Capacity: 32 << 10}
 }
 
 func TestKeyReturnsTheFirstAnswerInAnySession(t *testing.T) {
-	r, remove := newReplica(t, KeyLevel), Operation{Kind: OpRemove, Path: tree.Path{"n"}}
+	r, remove := newReplica(t, protocol.KeyLevel), protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"n"}}
 	rejected, added := r.write(testKey(0, 1), remove), r.write(testKey(0, 2), increment)
 	r.write(nil, increment)
 	r.reopen()
 	before := r.State()
-	if got := r.write(testKey(0, 1), remove); got.Code != CodeNotFound || !reflect.DeepEqual(got, rejected) {
+	if got := r.write(testKey(0, 1), remove); got.Code != protocol.CodeNotFound || !reflect.DeepEqual(got, rejected) {
 		t.Errorf("got %+v, want %+v", got, rejected)
 	}
 	if got := r.write(testKey(0, 2), increment); got.Revision != added.Revision || got.Results[0].Int() != 1 {
@@ -73,10 +74,10 @@ func TestKeyReturnsTheFirstAnswerInAnySession(t *testing.T) {
 	}
 	other, lookup := testKey(0, 2), testKey(0, 3)
 	other.Request[15], lookup.Earliest = 1, 0
-	if got := r.write(other, increment); !errors.Is(got.Code.Err(), ErrKeyReused) {
+	if got := r.write(other, increment); !errors.Is(got.Code.Err(), protocol.ErrKeyReused) {
 		t.Errorf("another request: %+v", got)
 	}
-	if got := r.write(lookup, increment); got.Code != CodeNotFound {
+	if got := r.write(lookup, increment); got.Code != protocol.CodeNotFound {
 		t.Errorf("lookup of an unknown key: %+v", got)
 	}
 	if after := r.State(); after.Tree.Revision() != before.Tree.Revision() || after.Lives.Digest() != before.Lives.Digest() {
@@ -85,10 +86,10 @@ func TestKeyReturnsTheFirstAnswerInAnySession(t *testing.T) {
 }
 
 func TestBusyCallerDisplacesOnlyItsOwnKeys(t *testing.T) {
-	r := newReplica(t, KeyLevel)
+	r := newReplica(t, protocol.KeyLevel)
 	r.write(testKey(1, 0), increment)
 	memory := r.State().Memory()
-	var last Answer
+	var last protocol.Answer
 	for id := range 1000 {
 		last = r.write(testKey(2, id), increment)
 		if s := r.State(); s.KeyMemory() > 32<<10 || s.Memory() != memory {
@@ -100,7 +101,7 @@ func TestBusyCallerDisplacesOnlyItsOwnKeys(t *testing.T) {
 	}
 	displaced, unsent := testKey(2, 0), testKey(2, 1000)
 	displaced.Earliest, unsent.Earliest = 2, last.Revision+1
-	if got := r.write(displaced, increment); got.Code != CodeAnswered {
+	if got := r.write(displaced, increment); got.Code != protocol.CodeAnswered {
 		t.Errorf("retry with a displaced key: %+v", got)
 	}
 	if got := r.write(unsent, increment); got.Revision != last.Revision+1 {
@@ -118,15 +119,15 @@ func TestBusyCallerDisplacesOnlyItsOwnKeys(t *testing.T) {
 }
 
 func TestKeyLivesForOneToTwoDays(t *testing.T) {
-	r := newReplica(t, KeyLevel)
+	r := newReplica(t, protocol.KeyLevel)
 	r.write(testKey(0, 1), increment)
-	r.run(EncodeTick(SessionTTL - 1)) // this time may have passed before the write
+	r.run(protocol.EncodeTick(protocol.SessionTTL - 1)) // this time may have passed before the write
 	r.write(testKey(0, 2), increment)
 	for i, step := range []struct {
 		elapsed       uint64
 		first, second bool
-	}{{SessionTTL - 1, true, true}, {1, false, true}, {SessionTTL, false, false}} {
-		r.run(EncodeTick(step.elapsed))
+	}{{protocol.SessionTTL - 1, true, true}, {1, false, true}, {protocol.SessionTTL, false, false}} {
+		r.run(protocol.EncodeTick(step.elapsed))
 		if s := r.State(); s.HasKey(*testKey(0, 1)) != step.first || s.HasKey(*testKey(0, 2)) != step.second {
 			t.Errorf("step %d: %v", i, s.Lives.Root().Value())
 		}
@@ -134,22 +135,22 @@ func TestKeyLivesForOneToTwoDays(t *testing.T) {
 }
 
 func TestKeysBeginWithTheirLevel(t *testing.T) {
-	r := newReplica(t, KeyLevel-1)
-	if got := r.write(testKey(0, 1), increment); got.Code != CodeInvalid {
+	r := newReplica(t, protocol.KeyLevel-1)
+	if got := r.write(testKey(0, 1), increment); got.Code != protocol.CodeInvalid {
 		t.Errorf("below the level: %+v", got)
 	}
 	ignored := r.write(nil, increment) // as an earlier release would send it
-	r.run(EncodeRaise(KeyLevel))
+	r.run(protocol.EncodeRaise(protocol.KeyLevel))
 	retry := testKey(0, 1)
 	retry.Earliest = ignored.Revision
-	if got := r.write(retry, increment); got.Code != CodeAnswered {
+	if got := r.write(retry, increment); got.Code != protocol.CodeAnswered {
 		t.Errorf("retry of a write from before the raise: %+v", got)
 	}
 }
 
 func (r *replica) ephemeral(key string, ttl int64) {
 	r.t.Helper()
-	if got := r.write(nil, set(r.t, key, "1"), Operation{Kind: OpEphemeral, Value: tree.IntValue(ttl)}); got.Code != CodeOK {
+	if got := r.write(nil, set(r.t, key, "1"), protocol.Operation{Kind: protocol.OpEphemeral, Value: tree.IntValue(ttl)}); got.Code != protocol.CodeOK {
 		r.t.Fatalf("%+v", got)
 	}
 }
@@ -157,14 +158,14 @@ func (r *replica) ephemeral(key string, ttl int64) {
 // elapse starts the leases, and then lets time pass.
 func (r *replica) elapse(milliseconds uint64) {
 	for _, elapsed := range []uint64{0, 0, milliseconds} {
-		r.run(EncodeTick(elapsed))
+		r.run(protocol.EncodeTick(elapsed))
 	}
 }
 
 func TestEachEphemeralItemKeepsItsOwnTTL(t *testing.T) {
-	r := newReplica(t, leasePerTTLLevel-1)
+	r := newReplica(t, protocol.LeasePerTTLLevel-1)
 	r.ephemeral("old", 5000)
-	r.run(EncodeRaise(leasePerTTLLevel))
+	r.run(protocol.EncodeRaise(protocol.LeasePerTTLLevel))
 	r.ephemeral("long", 600_000)
 	r.ephemeral("short", 1000)
 	r.ephemeral("middle", 3000)
@@ -172,7 +173,7 @@ func TestEachEphemeralItemKeepsItsOwnTTL(t *testing.T) {
 	if ttl, _ := r.State().SessionTTL(r.session); ttl != 1000 {
 		t.Errorf("the node would refresh for a TTL of %d ms", ttl)
 	}
-	r.run(AppendCommand(nil, KindRefresh, Header{Session: r.session}, nil))
+	r.run(protocol.AppendCommand(nil, protocol.KindRefresh, protocol.Header{Session: r.session}, nil))
 	r.elapse(0)
 	r.Machine = restored(t, persist(t, r.Machine))
 	now := uint64(0)
@@ -190,7 +191,7 @@ func TestEachEphemeralItemKeepsItsOwnTTL(t *testing.T) {
 }
 
 func TestEphemeralTTLCountsFromTheWrite(t *testing.T) {
-	r := newReplica(t, leasePerTTLLevel)
+	r := newReplica(t, protocol.LeasePerTTLLevel)
 	r.ephemeral("first", 1000)
 	r.elapse(900)
 	r.ephemeral("second", 1000)
@@ -200,7 +201,7 @@ func TestEphemeralTTLCountsFromTheWrite(t *testing.T) {
 }
 
 func TestManyEphemeralTTLsShareBoundedLeases(t *testing.T) {
-	r := newReplica(t, leasePerTTLLevel)
+	r := newReplica(t, protocol.LeasePerTTLLevel)
 	const items, step = 500, 100
 	for i := 1; i <= items; i++ {
 		r.ephemeral(fmt.Sprint("k", i), int64(i*step))
@@ -215,35 +216,35 @@ func TestManyEphemeralTTLsShareBoundedLeases(t *testing.T) {
 			t.Fatalf("at %d ms, item %d is gone or item %d is left", now*step, now, overdue)
 		}
 	}
-	r.run(AppendCommand(nil, KindLeave, Header{Session: r.session}, nil))
+	r.run(protocol.AppendCommand(nil, protocol.KindLeave, protocol.Header{Session: r.session}, nil))
 	if r.elapse(0); r.State().Tree.Len() != 0 {
 		t.Errorf("%d items outlive the session", r.State().Tree.Len())
 	}
 }
 
 func TestRetryFromAnotherClusterIsNotApplied(t *testing.T) {
-	for _, level := range []Level{KeyLevel, foreignKeyLevel} {
+	for _, level := range []protocol.Level{protocol.KeyLevel, protocol.ForeignKeyLevel} {
 		r := newReplica(t, level)
 		r.write(testKey(0, 0), increment)
-		submit := func(kind Kind) func([]byte, error) {
+		submit := func(kind protocol.Kind) func([]byte, error) {
 			return func(body []byte, err error) {
 				sequence := r.State().Index
-				if got := r.run(AppendCommand(nil, kind, Header{r.session, sequence, sequence}, body)); err != nil || got.Code != CodeOK {
+				if got := r.run(protocol.AppendCommand(nil, kind, protocol.Header{Session: r.session, Sequence: sequence, Floor: sequence}, body)); err != nil || got.Code != protocol.CodeOK {
 					t.Fatalf("%v: %v, %+v", kind, err, got)
 				}
 			}
 		}
-		submit(KindStage)(EncodePart(Part{Restore: 7, Bytes: encodeBackup(t, Backup{Tree: r.State().Tree})}))
-		submit(KindRestoreAt)(EncodeRestoreAt(Parts{Restore: 7, Count: 1}, RestorePoint{Floor: 1000, Foreign: true}, nil))
+		submit(protocol.KindStage)(protocol.EncodePart(protocol.Part{Restore: 7, Bytes: encodeBackup(t, Backup{Tree: r.State().Tree})}))
+		submit(protocol.KindRestoreAt)(protocol.EncodeRestoreAt(protocol.Parts{Restore: 7, Count: 1}, protocol.RestorePoint{Floor: 1000, Foreign: true}, nil))
 		r.reopen()
 		for _, c := range []struct {
 			id       int
 			earliest uint64
 			lost     bool
 		}{{1, 1001, false}, {2, 1, true}, {3, 1000, true}, {4, 2000, true}, {5, math.MaxUint64, false}, {0, 1, false}} {
-			key, want := testKey(0, c.id), CodeOK
-			if key.Earliest = c.earliest; c.lost && level >= foreignKeyLevel {
-				want = CodeAnswered
+			key, want := testKey(0, c.id), protocol.CodeOK
+			if key.Earliest = c.earliest; c.lost && level >= protocol.ForeignKeyLevel {
+				want = protocol.CodeAnswered
 			}
 			if lost, got := r.State().KeyMayBeLost(*key), r.write(key, increment); lost != c.lost || got.Code != want {
 				t.Errorf("level %d, %+v: KeyMayBeLost is %t, and the result %+v", level, c, lost, got)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -27,7 +28,7 @@ type keyView struct {
 	stored, lost []bool
 }
 
-func viewKeys(s State, keys []Key) keyView {
+func viewKeys(s State, keys []protocol.Key) keyView {
 	v := keyView{memory: s.KeyMemory()}
 	for i, key := range keys {
 		key.Earliest = 1 + s.Tree.Revision()*uint64(i%4)/3
@@ -38,20 +39,20 @@ func viewKeys(s State, keys []Key) keyView {
 
 // One machine stays at level 7. The other is raised at a random entry, and now and then continues from a snapshot.
 func TestInlineKeysBehaveAsSplitKeys(t *testing.T) {
-	codes := map[Code]int{}
+	codes := map[protocol.Code]int{}
 	for seed := range uint64(tier.Pick(8, 200)) {
 		plan, random := newKeyedPlan(t, seed, 1000), rand.New(rand.NewPCG(seed, 1))
 		split, inline, raiseAt := New(nil), New(nil), random.IntN(600)*int(seed/4%2)
 		var states []State
 		var views []keyView
-		for i, log := range plan.logs(inlineKeyLevel - 1) {
+		for i, log := range plan.logs(protocol.InlineKeyLevel - 1) {
 			want, got := applied(t, split, log), applied(t, inline, log)
 			if !reflect.DeepEqual(got, want) {
 				t.Fatalf("seed %d, entry %d: got %+v, want %+v", seed, i, got, want)
 			}
 			codes[got[0].Code]++
 			if i == raiseAt {
-				applied(t, inline, commandLog(log.Index, EncodeRaise(inlineKeyLevel)))
+				applied(t, inline, commandLog(log.Index, protocol.EncodeRaise(protocol.InlineKeyLevel)))
 			}
 			if random.IntN(200) == 0 {
 				inline = restored(t, persist(t, inline))
@@ -77,7 +78,7 @@ func TestInlineKeysBehaveAsSplitKeys(t *testing.T) {
 			t.Errorf("seed %d: the trees differ", seed)
 		}
 	}
-	for _, code := range []Code{CodeOK, CodeNotFound, CodeAnswered, CodeKeyReused} {
+	for _, code := range []protocol.Code{protocol.CodeOK, protocol.CodeNotFound, protocol.CodeAnswered, protocol.CodeKeyReused} {
 		if codes[code] < 100 {
 			t.Errorf("outcome %v: seen %d times, want at least 100", code.Err(), codes[code])
 		}
@@ -86,8 +87,8 @@ func TestInlineKeysBehaveAsSplitKeys(t *testing.T) {
 
 func TestInlineKeysReplayDeterministically(t *testing.T) {
 	for seed := range uint64(tier.Pick(4, 40)) {
-		logs := newKeyedPlan(t, seed, 800).logs(inlineKeyLevel - 1)
-		logs[200] = commandLog(logs[200].Index, EncodeRaise(inlineKeyLevel))
+		logs := newKeyedPlan(t, seed, 800).logs(protocol.InlineKeyLevel - 1)
+		logs[200] = commandLog(logs[200].Index, protocol.EncodeRaise(protocol.InlineKeyLevel))
 		want := replay(t, New(nil), logs, 0)
 		for _, size := range []int{1, 7} {
 			replay(t, New(nil), logs, size).mustEqual(t, want, fmt.Sprintf("seed %d in batches of %d", seed, size))
@@ -99,27 +100,29 @@ func TestInlineKeysReplayDeterministically(t *testing.T) {
 }
 
 func TestKeysFromBeforeTheRaiseStayValidAndAreForgottenFirst(t *testing.T) {
-	r := newReplica(t, inlineKeyLevel-1)
-	var first []Answer
+	r := newReplica(t, protocol.InlineKeyLevel-1)
+	var first []protocol.Answer
 	for id := range 40 {
 		if id == 20 {
-			r.run(EncodeRaise(inlineKeyLevel))
+			r.run(protocol.EncodeRaise(protocol.InlineKeyLevel))
 		}
 		first = append(first, r.write(testKey(0, id), increment))
 	}
 	restore := func() {
 		for _, command := range []struct {
-			kind Kind
+			kind protocol.Kind
 			body func() ([]byte, error)
 		}{
-			{KindStage, func() ([]byte, error) {
-				return EncodePart(Part{Restore: 7, Bytes: encodeBackup(t, Backup{Tree: r.State().Tree})})
+			{protocol.KindStage, func() ([]byte, error) {
+				return protocol.EncodePart(protocol.Part{Restore: 7, Bytes: encodeBackup(t, Backup{Tree: r.State().Tree})})
 			}},
-			{KindRestoreAt, func() ([]byte, error) { return EncodeRestoreAt(Parts{Restore: 7, Count: 1}, RestorePoint{}, nil) }},
+			{protocol.KindRestoreAt, func() ([]byte, error) {
+				return protocol.EncodeRestoreAt(protocol.Parts{Restore: 7, Count: 1}, protocol.RestorePoint{}, nil)
+			}},
 		} {
 			body, err := command.body()
 			sequence := r.State().Index
-			if got := r.run(AppendCommand(nil, command.kind, Header{r.session, sequence, sequence}, body)); err != nil || got.Code != CodeOK {
+			if got := r.run(protocol.AppendCommand(nil, command.kind, protocol.Header{Session: r.session, Sequence: sequence, Floor: sequence}, body)); err != nil || got.Code != protocol.CodeOK {
 				t.Fatalf("%v: %v, %+v", command.kind, err, got)
 			}
 		}
@@ -150,10 +153,10 @@ func TestKeysFromBeforeTheRaiseStayValidAndAreForgottenFirst(t *testing.T) {
 
 // Snapshots contain the keys verbatim, so their layout is part of the format.
 func TestKeyLayouts(t *testing.T) {
-	r := newReplica(t, inlineKeyLevel-1)
-	r.write(&Key{Caller: 65, ID: keyID{0xa1}, Request: [16]byte{0xb1}, Earliest: math.MaxUint64, Capacity: 1 << 20}, set(t, "a", "1"))
-	r.run(EncodeRaise(inlineKeyLevel))
-	r.write(&Key{Caller: 1, ID: keyID{0xa2}, Request: [16]byte{0xb2}, Earliest: math.MaxUint64, Capacity: 1 << 20}, set(t, "a", "2"))
+	r := newReplica(t, protocol.InlineKeyLevel-1)
+	r.write(&protocol.Key{Caller: 65, ID: keyID{0xa1}, Request: [16]byte{0xb1}, Earliest: math.MaxUint64, Capacity: 1 << 20}, set(t, "a", "1"))
+	r.run(protocol.EncodeRaise(protocol.InlineKeyLevel))
+	r.write(&protocol.Key{Caller: 1, ID: keyID{0xa2}, Request: [16]byte{0xb2}, Earliest: math.MaxUint64, Capacity: 1 << 20}, set(t, "a", "2"))
 	group, _ := r.State().Lives.Get(atKeys.Child("c1"))
 	var got []string
 	for name, list := range group.Children() {
@@ -180,16 +183,16 @@ type keyedWriter struct {
 	capacity         uint64
 }
 
-func newKeyedWriter(t testing.TB, level Level, callers, capacity uint64) *keyedWriter {
+func newKeyedWriter(t testing.TB, level protocol.Level, callers, capacity uint64) *keyedWriter {
 	w := &keyedWriter{Machine: New(nil), callers: callers, capacity: capacity}
-	applied(t, w.Machine, commandLog(1, EncodeRaise(level)))
+	applied(t, w.Machine, commandLog(1, protocol.EncodeRaise(level)))
 	w.session = opened(t, w.Machine, 2)
 	return w
 }
 
-func (w *keyedWriter) key(n uint64) Key {
+func (w *keyedWriter) key(n uint64) protocol.Key {
 	sum := sha256.Sum256(fmt.Append(nil, n))
-	return Key{Caller: uint8(n % w.callers), ID: keyID(sum[:]), Earliest: math.MaxUint64, Capacity: w.capacity}
+	return protocol.Key{Caller: uint8(n % w.callers), ID: keyID(sum[:]), Earliest: math.MaxUint64, Capacity: w.capacity}
 }
 
 // next returns an entry with the given number of writes.
@@ -197,18 +200,18 @@ func (w *keyedWriter) next(writes int) *raft.Log {
 	var commands [][]byte
 	for range writes {
 		w.written++
-		body, _ := AppendKey(appendBody(nil, Transaction{Operations: []Operation{increment}}), w.key(w.written)) // it is short
-		commands = append(commands, AppendCommand(nil, KindApply, Header{w.session, w.written, w.written}, body))
+		body, _ := protocol.AppendKey(protocol.AppendBody(nil, protocol.Transaction{Operations: []protocol.Operation{increment}}), w.key(w.written)) // it is short
+		commands = append(commands, protocol.AppendCommand(nil, protocol.KindApply, protocol.Header{Session: w.session, Sequence: w.written, Floor: w.written}, body))
 	}
 	return commandLog(w.State().Index+1, commands...)
 }
 
 func TestFailedBatchLeavesTheKeysOfTheLastState(t *testing.T) {
-	w := newKeyedWriter(t, inlineKeyLevel, 1, 8<<10)
+	w := newKeyedWriter(t, protocol.InlineKeyLevel, 1, 8<<10)
 	applied(t, w.Machine, w.next(10))
 	snapshot, displacing := persist(t, w.Machine), w.next(50)
-	w.OnFailedCondition(func(Condition) { panic("a bug") })
-	failing := applyCommand(Header{w.session, 100, 100}, []Condition{{Kind: CondExists, Path: tree.Path{"missing"}}}, []Operation{increment})
+	w.OnFailedCondition(func(protocol.Condition) { panic("a bug") })
+	failing := applyCommand(protocol.Header{Session: w.session, Sequence: 100, Floor: 100}, []protocol.Condition{{Kind: protocol.CondExists, Path: tree.Path{"missing"}}}, []protocol.Operation{increment})
 	w.ApplyBatch([]*raft.Log{displacing, commandLog(displacing.Index+1, failing)})
 	stopped := w.State()
 	if stopped.Err == nil {
@@ -228,7 +231,7 @@ func TestFailedBatchLeavesTheKeysOfTheLastState(t *testing.T) {
 }
 
 func TestReadersFindKeysWhileTheyAreDisplaced(t *testing.T) {
-	w := newKeyedWriter(t, inlineKeyLevel, 2, 8<<10)
+	w := newKeyedWriter(t, protocol.InlineKeyLevel, 2, 8<<10)
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	for range 100 {
@@ -248,8 +251,8 @@ func TestReadersFindKeysWhileTheyAreDisplaced(t *testing.T) {
 
 func TestKeyMemoryCoversTheHeap(t *testing.T) {
 	const capacity, slack = 2 << 20, 24 << 10
-	for _, callers := range []uint64{1, keyCallers} {
-		base, w := liveHeap(), newKeyedWriter(t, inlineKeyLevel, callers, capacity)
+	for _, callers := range []uint64{1, protocol.KeyCallers} {
+		base, w := liveHeap(), newKeyedWriter(t, protocol.InlineKeyLevel, callers, capacity)
 		check := func(when string) {
 			heap, counted := liveHeap()-base, w.State().KeyMemory()
 			t.Logf("%d callers, %s: %d bytes of heap, %d counted", callers, when, heap, counted)
@@ -273,17 +276,17 @@ func TestKeyMemoryCoversTheHeap(t *testing.T) {
 		w.capacity = capacity
 		write(5000)
 		for range 3 {
-			applied(t, w.Machine, commandLog(w.State().Index+1, EncodeTick(SessionTTL)))
+			applied(t, w.Machine, commandLog(w.State().Index+1, protocol.EncodeTick(protocol.SessionTTL)))
 		}
 		check("after their expiry")
 	}
 }
 
 func TestSnapshotWithDamagedKeysIsRejected(t *testing.T) {
-	r := newReplica(t, inlineKeyLevel-1)
+	r := newReplica(t, protocol.InlineKeyLevel-1)
 	r.write(testKey(0, 1), increment)
 	split := r.State()
-	r.run(EncodeRaise(inlineKeyLevel))
+	r.run(protocol.EncodeRaise(protocol.InlineKeyLevel))
 	r.write(testKey(0, 2), increment)
 	r.write(testKey(1, 3), increment)
 	mixed, id := r.State(), hex.EncodeToString(testKey(0, 1).ID[:])
@@ -331,8 +334,8 @@ func TestSnapshotWithDamagedKeysIsRejected(t *testing.T) {
 	if err := verify(split, "c0 order 2", valid); !errors.Is(err, tree.ErrCorrupt) {
 		t.Errorf("an inline key below its level: %v", err)
 	}
-	future := NewAt(KnownLevel+1, nil)
-	applied(t, future, commandLog(1, EncodeRaise(KnownLevel+1)))
+	future := NewAt(protocol.KnownLevel+1, nil)
+	applied(t, future, commandLog(1, protocol.EncodeRaise(protocol.KnownLevel+1)))
 	if err := verify(future.State(), "", valid); !errors.Is(err, tree.ErrVersion) {
 		t.Errorf("the layout of a later level: %v", err)
 	}
@@ -340,12 +343,12 @@ func TestSnapshotWithDamagedKeysIsRejected(t *testing.T) {
 
 // BenchmarkKeyedWrite applies writes in batches of 16 while the keys and the hashes are at their capacity.
 func BenchmarkKeyedWrite(b *testing.B) {
-	for _, level := range []Level{inlineKeyLevel - 1, inlineKeyLevel, displacedKeyLevel} {
-		for _, callers := range []uint64{1, keyCallers} {
+	for _, level := range []protocol.Level{protocol.InlineKeyLevel - 1, protocol.InlineKeyLevel, protocol.DisplacedKeyLevel} {
+		for _, callers := range []uint64{1, protocol.KeyCallers} {
 			b.Run(fmt.Sprintf("level=%d/callers=%d", level, callers), func(b *testing.B) {
 				w := newKeyedWriter(b, level, callers, MaxKeyBytes)
 				applied(b, w.Machine, w.next(40_000))
-				if level >= displacedKeyLevel {
+				if level >= protocol.DisplacedKeyLevel {
 					w.fillHashes(MaxKeyBytes, maxChunks*chunkHashes)
 				}
 				var logs []*raft.Log

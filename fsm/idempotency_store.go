@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"strconv"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -15,7 +16,7 @@ import (
 //	keys.forgotten          the highest revision of a command whose key is not known
 //	keys.aged               {"last", "due"}: the keys up to N = last expire at the time due
 //
-// New keys are split below inlineKeyLevel, and inline from that level on. IDs are random, so each split key
+// New keys are split below InlineKeyLevel, and inline from that level on. IDs are random, so each split key
 // copies its own pages of "ids". Inline keys are added at one end of "order" and removed at the other, so the
 // commands of a batch share the pages that they copy. A keyIndex finds them by ID.
 //
@@ -29,13 +30,13 @@ var atKeys, atForgotten, atAged = tree.Path{indexKeys, "of"}, tree.Path{indexKey
 // keyID is the type of Key.ID.
 type keyID = [16]byte
 
-// keyGroup is the number of a group of callers. It is below keyCallers.
+// keyGroup is the number of a group of callers. It is below KeyCallers.
 type keyGroup uint8
 
-func (k Key) group() keyGroup { return keyGroup(k.Caller % keyCallers) }
+func groupOf(k protocol.Key) keyGroup { return keyGroup(k.Caller % protocol.KeyCallers) }
 
 // keyGroupNames holds the GROUP of each group.
-var keyGroupNames = func() (names [keyCallers]string) {
+var keyGroupNames = func() (names [protocol.KeyCallers]string) {
 	for g := range names {
 		names[g] = "c" + strconv.Itoa(g)
 	}
@@ -48,7 +49,7 @@ func parseKeyGroup(name string) (keyGroup, bool) {
 		return 0, false
 	}
 	g, err := strconv.ParseUint(name[1:], 10, 8)
-	return keyGroup(g), err == nil && g < keyCallers && keyGroupNames[g] == name
+	return keyGroup(g), err == nil && g < protocol.KeyCallers && keyGroupNames[g] == name
 }
 
 // keyRecord is the value that holds a key's Answer.
@@ -61,18 +62,18 @@ type keyRecord struct {
 // storedKey is a decoded keyRecord.
 type storedKey struct {
 	request [16]byte
-	answer  Answer
+	answer  protocol.Answer
 }
 
 // decode decodes r. The error wraps tree.ErrCorrupt.
 func (r keyRecord) decode() (stored storedKey, err error) {
-	d := decoder{rest: r.value.Bytes()}
+	d := protocol.Decoder{Rest: r.value.Bytes()}
 	if r.inline {
-		d.bytes(uint64(len(keyID{})))
+		d.Bytes(uint64(len(keyID{})))
 	}
-	copy(stored.request[:], d.bytes(uint64(len(stored.request))))
-	stored.answer = decodeAnswer(&d)
-	return stored, d.end()
+	copy(stored.request[:], d.Bytes(uint64(len(stored.request))))
+	stored.answer = protocol.DecodeAnswer(&d)
+	return stored, d.End()
 }
 
 // inlineID returns the ID in an entry of "order", and reports whether the entry is an inline key.
@@ -88,8 +89,8 @@ func keyNumber(entry tree.Item) uint64 {
 }
 
 // findKey returns the record of key in all, which is the item at atKeys, and reports whether there is one.
-func findKey(all tree.Item, index *keyIndex, key Key) (keyRecord, bool) {
-	group, _ := all.Child(keyGroupNames[key.group()])
+func findKey(all tree.Item, index *keyIndex, key protocol.Key) (keyRecord, bool) {
+	group, _ := all.Child(keyGroupNames[groupOf(key)])
 	order, _ := group.Child(keyOrder)
 	ids, split := group.Child(keyIDs)
 	if split {
@@ -100,21 +101,21 @@ func findKey(all tree.Item, index *keyIndex, key Key) (keyRecord, bool) {
 	if order.Len() == ids.Len() {
 		return keyRecord{}, false // the group has no inline keys
 	}
-	entry, found := index.find(order, key.group(), key.ID)
+	entry, found := index.find(order, groupOf(key), key.ID)
 	return keyRecord{value: entry, inline: true}, found
 }
 
 // storeKey stores the answer to the first command with key, and discards old keys to make room. If the
 // capacity was lowered, the excess is discarded over many commands.
-func (l lifetimeIndex) storeKey(key Key, answer Answer, level Level) {
+func (l lifetimeIndex) storeKey(key protocol.Key, answer protocol.Answer, level protocol.Level) {
 	before, _ := l.measureKeys()
-	group, n := keyGroupNames[key.group()], l.edit.Revision()+1
+	group, n := keyGroupNames[groupOf(key)], l.edit.Revision()+1
 	entry := tree.Path{atKeys[0], atKeys[1], group, keyOrder, strconv.FormatUint(n, 10)}
 	var buffer [96]byte // enough for most answers
-	record := appendAnswer(append(append(buffer[:0], key.ID[:]...), key.Request[:]...), answer)
+	record := protocol.AppendAnswer(append(append(buffer[:0], key.ID[:]...), key.Request[:]...), answer)
 	if l.inlineKeys {
 		l.set(entry, tree.BytesValue(record))
-		l.keys.add(key.group(), key.ID, n)
+		l.keys.add(groupOf(key), key.ID, n)
 	} else {
 		id := hex.EncodeToString(key.ID[:])
 		l.set(tree.Path{atKeys[0], atKeys[1], group, keyIDs, id}, tree.BytesValue(record[len(key.ID):]))
@@ -123,7 +124,7 @@ func (l lifetimeIndex) storeKey(key Key, answer Answer, level Level) {
 	size, largest := l.measureKeys()
 	for limit := max(int64(min(key.Capacity, MaxKeyBytes)), before-(size-before), 0); size > limit; size, largest = l.measureKeys() {
 		id, _ := l.forgetOldestKey(largest, n)
-		if level >= displacedKeyLevel {
+		if level >= protocol.DisplacedKeyLevel {
 			l.keepHash(id, key.Capacity)
 		}
 	}
@@ -188,7 +189,7 @@ func (l lifetimeIndex) expireKeys(now uint64) {
 	_, left := l.edit.Get(atKeys)
 	if left || hashesLeft {
 		l.set(atAged.Child(indexLast), tree.IntValue(int64(l.edit.Revision())))
-		l.set(atAged.Child(fieldDue), tree.IntValue(int64(now+SessionTTL)))
+		l.set(atAged.Child(fieldDue), tree.IntValue(int64(now+protocol.SessionTTL)))
 	}
 }
 

@@ -3,62 +3,15 @@ package fsm
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
-// A value that overwrites a record would also remove the recipes inside it. From KeepLevel on, an operation that stores
-// a value is refused if that value omits or lowers a sequence, or omits or adds a task of a queue, strictly below the operation's path.
-// Operation.Keeps selects another outcome.
-
-// Keep says what an [OpPut] or an [OpReplace] does with stored items that its value omits. With 0, it deletes them, but
-// fails instead of deleting or lowering a sequence, or deleting a task. Any other value requires [KeepLevel].
-//
-// It is exported for gstate's own packages.
-type Keep uint8
-
-const (
-	// KeepRecipes leaves the sequences and queues inside a record alone, and does not lower a sequence. It applies
-	// to those below a key that is not a field, and to those whose parent the value has. Any other is within a part that
-	// the caller has removed, and would bring that part back, so the operation fails as it does with 0.
-	//
-	// It is exported for gstate's own packages.
-	KeepRecipes Keep = 1
-	// KeepNothing deletes sequences and queues like other items, as an import does.
-	//
-	// It is exported for gstate's own packages.
-	KeepNothing Keep = 2
-	// KeepObjects is like KeepRecipes, and also leaves alone each object with children that is not a field of the record.
-	// The fields are the members of the value and [Operation].Omitted; see record.go.
-	//
-	// It is exported for gstate's own packages.
-	KeepObjects Keep = 3
-	// KeepOthers leaves alone every child that is not a field. It writes the fields as 0 does.
-	//
-	// It is exported for gstate's own packages.
-	KeepOthers Keep = 4
-)
-
-// Any reports whether k can keep an item.
-//
-// It is exported for gstate's own packages.
-func (k Keep) Any() bool { return k != 0 && k != KeepNothing }
-
 // queueKind is the [Declaration].Kind of a queue.
 const queueKind = "queue"
-
-func (o *Operation) validateKeeps() error {
-	if len(o.Omitted) > MaxFields {
-		return fmt.Errorf("%w: %v omits %d fields, the limit is %d", tree.ErrTooLarge, o.Kind, len(o.Omitted), MaxFields)
-	}
-	if o.Keeps > KeepOthers || o.Spares > 0 || o.Kind != OpPut && o.Kind != OpReplace {
-		return fmt.Errorf("%w: %v cannot keep items of class %d", tree.ErrInvalid, o.Kind, o.Keeps)
-	}
-	return nil
-}
 
 // FollowRecipes lets a view predict which recipes an operation keeps, from the declarations of s.
 //
@@ -95,10 +48,10 @@ func (k keptItems) covers(path tree.Path) bool {
 	return false
 }
 
-// keptBy returns the items that o must leave alone. The error is errRecipeInUse if o would remove a sequence or tasks instead.
-func (d *Draft) keptBy(o *Operation) (keptItems, error) {
+// keptBy returns the items that o must leave alone. The error is ErrRecipeInUse if o would remove a sequence or tasks instead.
+func (d *Draft) keptBy(o *protocol.Operation) (keptItems, error) {
 	// A revert has Spares or is staged, and has planned what happens to each recipe.
-	if d.level < KeepLevel || !o.merges() && o.Kind != OpPut && o.Kind != OpReplace || o.Keeps == KeepNothing || o.Spares > 0 || d.staged {
+	if d.level < protocol.KeepLevel || !merges(o) && o.Kind != protocol.OpPut && o.Kind != protocol.OpReplace || o.Keeps == protocol.KeepNothing || o.Spares > 0 || d.staged {
 		return nil, nil
 	}
 	index := d.declarations()
@@ -109,18 +62,20 @@ func (d *Draft) keptBy(o *Operation) (keptItems, error) {
 		return nil, nil
 	}
 	record, _ := d.edit.Get(o.Path)
-	kept, err := o.keptIn(record, index, &d.cost)
-	if d.view && errors.Is(err, errRecipeInUse) { // the declarations of a view may be newer than its tree
+	kept, err := keptIn(o, record, index, &d.cost)
+	if d.view && errors.Is(err, protocol.ErrRecipeInUse) { // the declarations of a view may be newer than its tree
 		err = nil
 	}
 	return kept, err
 }
 
-func (o *Operation) merges() bool { return o.Kind == OpSet || o.Kind == OpUpdate }
+func merges(o *protocol.Operation) bool {
+	return o.Kind == protocol.OpSet || o.Kind == protocol.OpUpdate
+}
 
-// keptIn is keptBy for the item at the path of o. With errRecipeInUse it returns the items that it has found.
-func (o *Operation) keptIn(record tree.Item, index declarations, cost *meter) (keptItems, error) {
-	kept, err := o.keptChildren(record, cost)
+// keptIn is keptBy for the item at the path of o. With ErrRecipeInUse it returns the items that it has found.
+func keptIn(o *protocol.Operation, record tree.Item, index declarations, cost *meter) (keptItems, error) {
+	kept, err := keptChildren(o, record, cost)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +84,7 @@ func (o *Operation) keptIn(record tree.Item, index declarations, cost *meter) (k
 		node, _ := descend(trie, o.Path)
 		if node.Len() > 0 {
 			search.operation, search.queues = *o, kindOfTrie(name) == queueKind
-			err = cmp.Or(err, search.visit(slices.Clip(o.Path), node, record, o.valueByKey(), o.merges()))
+			err = cmp.Or(err, search.visit(slices.Clip(o.Path), node, record, valueByKey(o), merges(o)))
 		}
 	}
 	return search.kept, err
@@ -138,7 +93,7 @@ func (o *Operation) keptIn(record tree.Item, index declarations, cost *meter) (k
 // omissionSearch finds the sequences and queues that the value of an operation omits.
 type omissionSearch struct {
 	cost      *meter
-	operation Operation
+	operation protocol.Operation
 	// record is the item at the operation's path.
 	record tree.Item
 	// queues reports that the current trie is one of queueKind.
@@ -149,7 +104,7 @@ type omissionSearch struct {
 // visit examines the declarations at or below a node of a trie, whose item at path gets value. It may write to the
 // spare capacity of path.
 func (s *omissionSearch) visit(path tree.Path, node, item tree.Item, value tree.Value, merged bool) error {
-	err := s.cost.spend(lookupCost)
+	err := s.cost.spend(protocol.LookupCost)
 	if err != nil || !item.Exists() || s.kept.covers(path[len(s.operation.Path):]) {
 		return err
 	}
@@ -180,12 +135,12 @@ func (s *omissionSearch) visit(path tree.Path, node, item tree.Item, value tree.
 
 func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item, value tree.Value, merged bool) error {
 	switch {
-	case class == ClassSequence && item.IsLeaf() && item.Value().IsNumber():
+	case class == protocol.ClassSequence && item.IsLeaf() && item.Value().IsNumber():
 		if value.IsNumber() && tree.CompareNumbers(value, item.Value()) >= 0 || s.keep(path) {
 			return s.cost.spend(pathCost(path))
 		}
-		return errRecipeInUse
-	case class != ClassProgress || !s.queues || item.Len() == 0:
+		return protocol.ErrRecipeInUse
+	case class != protocol.ClassProgress || !s.queues || item.Len() == 0:
 		return nil
 	case (value.Kind() == tree.Null || value.Kind() == tree.Object && value.Len() == 0) && s.keep(path):
 		return s.cost.spend(pathCost(path))
@@ -197,20 +152,20 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 	return s.checkAdded(item, value, 0)
 }
 
-// checkAdded returns errRecipeInUse if value has a task that item lacks, as a copy does whose task has finished or moved since.
+// checkAdded returns ErrRecipeInUse if value has a task that item lacks, as a copy does whose task has finished or moved since.
 // item is depth keys below a queue. A task is what checkRecords takes for one.
 func (s *omissionSearch) checkAdded(item tree.Item, value tree.Value, depth int) error {
 	for key, member := range value.Members() {
 		if member.Kind() != tree.Object || member.Len() == 0 {
 			continue
 		}
-		err := s.cost.spend(lookupCost)
+		err := s.cost.spend(protocol.LookupCost)
 		if err != nil {
 			return err
 		}
 		child, exists := item.Child(key)
 		if !exists && depth > 0 {
-			return errRecipeInUse
+			return protocol.ErrRecipeInUse
 		}
 		err = s.checkAdded(child, member, depth+1)
 		if err != nil {
@@ -220,7 +175,7 @@ func (s *omissionSearch) checkAdded(item tree.Item, value tree.Value, depth int)
 	return nil
 }
 
-// checkTasks returns errRecipeInUse if value omits a task of queue.
+// checkTasks returns ErrRecipeInUse if value omits a task of queue.
 func (s *omissionSearch) checkTasks(queue tree.Item, value tree.Value, merged bool) error {
 	if merged {
 		for key, member := range value.Members() {
@@ -245,17 +200,17 @@ func (s *omissionSearch) checkTasks(queue tree.Item, value tree.Value, merged bo
 	return nil
 }
 
-// checkRecords returns errRecipeInUse if value omits a descendant of item that has children. The state machine does not know
+// checkRecords returns ErrRecipeInUse if value omits a descendant of item that has children. The state machine does not know
 // the keys of a queue, so it takes all of those for tasks. A pause and flat data beside the tasks do not count.
 func (s *omissionSearch) checkRecords(item tree.Item, value tree.Value) error {
-	err := s.cost.spend(lookupCost)
+	err := s.cost.spend(protocol.LookupCost)
 	if err != nil || item.Count() == item.Len() {
 		return err
 	}
 	for key, child := range item.Children() {
 		member, _ := value.Get(key)
 		if child.Len() > 0 && member.Kind() != tree.Object && member.Kind() != tree.Array {
-			return errRecipeInUse
+			return protocol.ErrRecipeInUse
 		}
 		err = s.checkRecords(child, member)
 		if err != nil {
@@ -267,11 +222,11 @@ func (s *omissionSearch) checkRecords(item tree.Item, value tree.Value) error {
 
 // keep adds the recipe at path to the kept items, and reports false if KeepRecipes does not apply to it.
 func (s *omissionSearch) keep(path tree.Path) bool {
-	if s.operation.Keeps != KeepRecipes && s.operation.Keeps != KeepObjects {
+	if s.operation.Keeps != protocol.KeepRecipes && s.operation.Keeps != protocol.KeepObjects {
 		return false
 	}
 	below, item, value := path[len(s.operation.Path):], s.record, s.operation.Value
-	field := s.operation.hasField(below[0], s.cost)
+	field := hasField(&s.operation, below[0], s.cost)
 	for i, key := range below {
 		if item.Kind() != tree.Object || value.Kind() != tree.Object && (field || i == 0) {
 			return false
@@ -285,12 +240,12 @@ func (s *omissionSearch) keep(path tree.Path) bool {
 
 // putAround applies o without changing the kept items, as one put or delete for each other child of their
 // ancestors. The journal and the lifetimes therefore need not know of Operation.Keeps.
-func (d *Draft) putAround(o Operation, kept keptItems) error {
+func (d *Draft) putAround(o protocol.Operation, kept keptItems) error {
 	undo, before := d.savepoint()
 	record, _ := before.Get(o.Path) // the writes do not change this item
 	var err error
-	kept.yieldSteps(o.Path, record, o.Value, func(step Operation) bool {
-		err = d.cost.spend(operationCost + pathCost(step.Path))
+	kept.yieldSteps(o.Path, record, o.Value, func(step protocol.Operation) bool {
+		err = d.cost.spend(protocol.OperationCost + pathCost(step.Path))
 		if err == nil {
 			_, err = d.operate(step)
 		}
@@ -306,7 +261,7 @@ func (d *Draft) putAround(o Operation, kept keptItems) error {
 
 // yieldSteps yields the operations that store value in the object item at path, and leave the items of k alone.
 // It returns false if yield has.
-func (k keptItems) yieldSteps(path tree.Path, item tree.Item, value tree.Value, yield func(Operation) bool) bool {
+func (k keptItems) yieldSteps(path tree.Path, item tree.Item, value tree.Value, yield func(protocol.Operation) bool) bool {
 	for key, child := range item.Children() {
 		member, written := value.Get(key)
 		below, keeps := k[key]
@@ -315,7 +270,7 @@ func (k keptItems) yieldSteps(path tree.Path, item tree.Item, value tree.Value, 
 		case len(below) > 0:
 			more = below.yieldSteps(path.Child(strings.Clone(key)), child, member, yield)
 		case !keeps && !written:
-			more = yield(Operation{Kind: OpDelete, Path: path.Child(strings.Clone(key))})
+			more = yield(protocol.Operation{Kind: protocol.OpDelete, Path: path.Child(strings.Clone(key))})
 		}
 		if !more {
 			return false
@@ -323,7 +278,7 @@ func (k keptItems) yieldSteps(path tree.Path, item tree.Item, value tree.Value, 
 	}
 	for key, member := range value.Members() {
 		_, keeps := k[key]
-		if !keeps && !yield(Operation{Kind: OpPut, Path: path.Child(key), Value: member}) {
+		if !keeps && !yield(protocol.Operation{Kind: protocol.OpPut, Path: path.Child(key), Value: member}) {
 			return false
 		}
 	}
@@ -334,15 +289,15 @@ func (k keptItems) yieldSteps(path tree.Path, item tree.Item, value tree.Value, 
 // keeps is false if o would keep nothing there. Then there are no steps.
 //
 // It is exported for gstate's own packages.
-func (s State) Steps(o *Operation, record tree.Item) (steps []Operation, keeps bool) {
+func (s State) Steps(o *protocol.Operation, record tree.Item) (steps []protocol.Operation, keeps bool) {
 	if !o.Keeps.Any() {
 		return nil, false
 	}
-	kept, _ := o.keptIn(record, s.declarations(), new(meter)) // the state machine refuses o itself, if its level has that rule
+	kept, _ := keptIn(o, record, s.declarations(), new(meter)) // the state machine refuses o itself, if its level has that rule
 	if len(kept) == 0 {
 		return nil, false
 	}
-	kept.yieldSteps(o.Path, record, o.Value, func(step Operation) bool {
+	kept.yieldSteps(o.Path, record, o.Value, func(step protocol.Operation) bool {
 		steps = append(steps, step)
 		return true
 	})
@@ -350,25 +305,25 @@ func (s State) Steps(o *Operation, record tree.Item) (steps []Operation, keeps b
 }
 
 // inSteps returns operations with the steps of each put that keeps items, so that those items do not count as freed memory.
-func (s State) inSteps(operations []Operation) []Operation {
-	var expanded []Operation
+func (s State) inSteps(operations []protocol.Operation) []protocol.Operation {
+	var expanded []protocol.Operation
 	var last tree.Path // of the latest operation, if that was replaced
 	for i := range operations {
 		o := operations[i]
 		if last != nil && o.OfWritten() {
 			o.Path = last
 		}
-		if o.Kind != OpDeclare {
+		if o.Kind != protocol.OpDeclare {
 			last = nil
 		}
-		var steps []Operation
+		var steps []protocol.Operation
 		keeps := false
 		if o.Keeps.Any() {
 			record, _ := s.Tree.Get(o.Path)
 			steps, keeps = s.Steps(&o, record)
 		}
 		if keeps && expanded == nil {
-			expanded = append(make([]Operation, 0, len(operations)+len(steps)), operations[:i]...)
+			expanded = append(make([]protocol.Operation, 0, len(operations)+len(steps)), operations[:i]...)
 		}
 		if keeps {
 			expanded, last = append(expanded, steps...), o.Path

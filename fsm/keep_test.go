@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -17,13 +18,13 @@ const (
 )
 
 // withRecipes returns a driver whose item r is storedRecord, with sequences and a queue. The item s has recipes without tasks.
-func withRecipes(t *testing.T, level Level) *driver {
-	declare := func(path, kind string, class Class) Operation {
-		return Declare{Declaration: Declaration{parsePath(t, path), kind, class}}.Operation()
+func withRecipes(t *testing.T, level protocol.Level) *driver {
+	declare := func(path, kind string, class Class) protocol.Operation {
+		return protocol.Declare{Declaration: Declaration{Path: parsePath(t, path), Kind: kind, Class: class}}.Operation()
 	}
 	d := newDriver(t, level)
-	d.must(declare("r.ids", "ids", ClassSequence), declare("r.parts.a.ids", "ids", ClassSequence), declare("r.mail", "queue", ClassProgress),
-		declare("s.idle", "queue", ClassProgress), declare("s.daily", "schedule", ClassProgress), declare("s.ids", "ids", ClassSequence),
+	d.must(declare("r.ids", "ids", protocol.ClassSequence), declare("r.parts.a.ids", "ids", protocol.ClassSequence), declare("r.mail", "queue", protocol.ClassProgress),
+		declare("s.idle", "queue", protocol.ClassProgress), declare("s.daily", "schedule", protocol.ClassProgress), declare("s.ids", "ids", protocol.ClassSequence),
 		set(t, "r", storedRecord), set(t, "s", `{"idle":{"paused":1,"note":{"a":1}},"daily":{"status":{"last":{"n":1}}},"ids":null}`))
 	return d
 }
@@ -31,43 +32,43 @@ func withRecipes(t *testing.T, level Level) *driver {
 func TestValueDoesNotOverwriteASequenceOrTasks(t *testing.T) {
 	const parts = `"parts":{"a":{"ids":3}}`
 	for name, c := range map[string]struct {
-		kind       OperationKind
+		kind       protocol.OperationKind
 		path, json string
-		want       Code
+		want       protocol.Code
 	}{
-		"without a sequence":        {OpPut, "r", `{"mail":` + storedQueue + `,` + parts + `}`, CodeRecipeInUse},
-		"without the queue":         {OpReplace, "r", `{"ids":7,` + parts + `}`, CodeRecipeInUse},
-		"without the tasks":         {OpPut, "r", `{"ids":7,"mail":{"note":1},` + parts + `}`, CodeRecipeInUse},
-		"without a deep sequence":   {OpPut, "r.parts", `{"a":{}}`, CodeRecipeInUse},
-		"a leaf above":              {OpSet, "r.parts", `1`, CodeRecipeInUse},
-		"an array above":            {OpUpdate, "r", `{"parts":[1]}`, CodeRecipeInUse},
-		"null for a sequence":       {OpSet, "", `{"r":{"ids":null}}`, CodeRecipeInUse},
-		"null for the tasks":        {OpSet, "r", `{"mail":{"tasks":null}}`, CodeRecipeInUse},
-		"a lower number":            {OpPut, "r.parts", `{"a":{"ids":2}}`, CodeRecipeInUse},
-		"a lower number, merged":    {OpSet, "r", `{"ids":6}`, CodeRecipeInUse},
-		"other tasks":               {OpPut, "r", `{"ids":7,"mail":{"tasks":{"j":{"value":1}}},` + parts + `}`, CodeRecipeInUse},
-		"a further task":            {OpPut, "r", `{"ids":7,"mail":{"tasks":{"j":{"value":1},"k":{"value":1}}},` + parts + `}`, CodeRecipeInUse},
-		"a further task, merged":    {OpSet, "r", `{"mail":{"delayed":{"5":{"tasks":{"j":{"value":1}}}}}}`, CodeRecipeInUse},
-		"a task at the queue":       {OpSet, "r.mail", `{"tasks":{"j":{"value":1}}}`, CodeOK},
-		"flat data beside tasks":    {OpSet, "r", `{"mail":{"note":{"a":1}}}`, CodeOK},
-		"an array for the tasks":    {OpSet, "r", `{"mail":{"tasks":[]}}`, CodeRecipeInUse},
-		"a merge into the tasks":    {OpSet, "r", `{"mail":{"tasks":{}}}`, CodeOK},
-		"lowered at its own path":   {OpPut, "r.ids", `1`, CodeOK},
-		"with all recipes":          {OpPut, "r", `{"ids":7,"mail":{"tasks":{"k":{"value":1}}},` + parts + `}`, CodeOK},
-		"a merge":                   {OpSet, "r", `{"name":null,"ids":8,"mail":{"note":1},"parts":{"a":{}}}`, CodeOK},
-		"an array for the root":     {OpSet, "", `[1]`, CodeOK},
-		"the sequence's own path":   {OpPut, "r.ids", `null`, CodeOK},
-		"the queue's own path":      {OpPut, "r.mail", `{}`, CodeOK},
-		"inside the queue":          {OpPut, "r.mail.tasks", `{}`, CodeOK},
-		"recipes that have no work": {OpPut, "s", `{}`, CodeOK},
-		"a delete":                  {OpDelete, "r", `null`, CodeOK},
+		"without a sequence":        {protocol.OpPut, "r", `{"mail":` + storedQueue + `,` + parts + `}`, protocol.CodeRecipeInUse},
+		"without the queue":         {protocol.OpReplace, "r", `{"ids":7,` + parts + `}`, protocol.CodeRecipeInUse},
+		"without the tasks":         {protocol.OpPut, "r", `{"ids":7,"mail":{"note":1},` + parts + `}`, protocol.CodeRecipeInUse},
+		"without a deep sequence":   {protocol.OpPut, "r.parts", `{"a":{}}`, protocol.CodeRecipeInUse},
+		"a leaf above":              {protocol.OpSet, "r.parts", `1`, protocol.CodeRecipeInUse},
+		"an array above":            {protocol.OpUpdate, "r", `{"parts":[1]}`, protocol.CodeRecipeInUse},
+		"null for a sequence":       {protocol.OpSet, "", `{"r":{"ids":null}}`, protocol.CodeRecipeInUse},
+		"null for the tasks":        {protocol.OpSet, "r", `{"mail":{"tasks":null}}`, protocol.CodeRecipeInUse},
+		"a lower number":            {protocol.OpPut, "r.parts", `{"a":{"ids":2}}`, protocol.CodeRecipeInUse},
+		"a lower number, merged":    {protocol.OpSet, "r", `{"ids":6}`, protocol.CodeRecipeInUse},
+		"other tasks":               {protocol.OpPut, "r", `{"ids":7,"mail":{"tasks":{"j":{"value":1}}},` + parts + `}`, protocol.CodeRecipeInUse},
+		"a further task":            {protocol.OpPut, "r", `{"ids":7,"mail":{"tasks":{"j":{"value":1},"k":{"value":1}}},` + parts + `}`, protocol.CodeRecipeInUse},
+		"a further task, merged":    {protocol.OpSet, "r", `{"mail":{"delayed":{"5":{"tasks":{"j":{"value":1}}}}}}`, protocol.CodeRecipeInUse},
+		"a task at the queue":       {protocol.OpSet, "r.mail", `{"tasks":{"j":{"value":1}}}`, protocol.CodeOK},
+		"flat data beside tasks":    {protocol.OpSet, "r", `{"mail":{"note":{"a":1}}}`, protocol.CodeOK},
+		"an array for the tasks":    {protocol.OpSet, "r", `{"mail":{"tasks":[]}}`, protocol.CodeRecipeInUse},
+		"a merge into the tasks":    {protocol.OpSet, "r", `{"mail":{"tasks":{}}}`, protocol.CodeOK},
+		"lowered at its own path":   {protocol.OpPut, "r.ids", `1`, protocol.CodeOK},
+		"with all recipes":          {protocol.OpPut, "r", `{"ids":7,"mail":{"tasks":{"k":{"value":1}}},` + parts + `}`, protocol.CodeOK},
+		"a merge":                   {protocol.OpSet, "r", `{"name":null,"ids":8,"mail":{"note":1},"parts":{"a":{}}}`, protocol.CodeOK},
+		"an array for the root":     {protocol.OpSet, "", `[1]`, protocol.CodeOK},
+		"the sequence's own path":   {protocol.OpPut, "r.ids", `null`, protocol.CodeOK},
+		"the queue's own path":      {protocol.OpPut, "r.mail", `{}`, protocol.CodeOK},
+		"inside the queue":          {protocol.OpPut, "r.mail.tasks", `{}`, protocol.CodeOK},
+		"recipes that have no work": {protocol.OpPut, "s", `{}`, protocol.CodeOK},
+		"a delete":                  {protocol.OpDelete, "r", `null`, protocol.CodeOK},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for level, want := range map[Level]Code{KeepLevel - 1: CodeOK, KeepLevel: c.want} {
+			for level, want := range map[protocol.Level]protocol.Code{protocol.KeepLevel - 1: protocol.CodeOK, protocol.KeepLevel: c.want} {
 				d := withRecipes(t, level)
 				before := observable(d.State())
 				answer, _ := d.try(writeText(t, c.kind, c.path, c.json))
-				if answer.Code != want || want != CodeOK && !slices.Equal(before, observable(d.State())) {
+				if answer.Code != want || want != protocol.CodeOK && !slices.Equal(before, observable(d.State())) {
 					t.Errorf("level %d: got %v, want %v and no change after an error", level, answer.Code.Err(), want.Err())
 				}
 			}
@@ -78,27 +79,27 @@ func TestValueDoesNotOverwriteASequenceOrTasks(t *testing.T) {
 func TestPutKeepsOrDeletesRecipesOnRequest(t *testing.T) {
 	const mail, parts = `"mail":` + storedQueue, `"parts":{"a":{"ids":3}}`
 	for name, c := range map[string]struct {
-		keeps  Keep
-		spares Spare
+		keeps  protocol.Keep
+		spares protocol.Spare
 		// want is empty for a refusal.
 		json, want string
 	}{
-		"undeclared keys":         {KeepRecipes, 0, `{"name":"new"}`, `{"ids":7,` + mail + `,"name":"new",` + parts + `}`},
-		"zero fields":             {KeepRecipes, 0, `{"ids":0,"mail":null}`, `{"ids":7,` + mail + `,` + parts + `}`},
-		"a higher number":         {KeepRecipes, 0, `{"ids":9,"mail":{}}`, `{"ids":9,` + mail + `,` + parts + `}`},
-		"inside a field":          {KeepRecipes, 0, `{"parts":{"a":{"m":2},"b":1}}`, `{"ids":7,` + mail + `,"parts":{"a":{"ids":3,"m":2},"b":1}}`},
-		"inside a removed entry":  {KeepRecipes, 0, `{"parts":{"b":1}}`, ``},
-		"inside a cleared field":  {KeepRecipes, 0, `{"parts":null}`, ``},
-		"other data at the queue": {KeepRecipes, 0, `{"mail":"text"}`, ``},
-		"not an object":           {KeepRecipes, 0, `1`, ``},
-		"an import":               {KeepNothing, 0, `{}`, `{}`},
-		"a revert":                {0, SpareTemporary, `{}`, `{}`},
+		"undeclared keys":         {protocol.KeepRecipes, 0, `{"name":"new"}`, `{"ids":7,` + mail + `,"name":"new",` + parts + `}`},
+		"zero fields":             {protocol.KeepRecipes, 0, `{"ids":0,"mail":null}`, `{"ids":7,` + mail + `,` + parts + `}`},
+		"a higher number":         {protocol.KeepRecipes, 0, `{"ids":9,"mail":{}}`, `{"ids":9,` + mail + `,` + parts + `}`},
+		"inside a field":          {protocol.KeepRecipes, 0, `{"parts":{"a":{"m":2},"b":1}}`, `{"ids":7,` + mail + `,"parts":{"a":{"ids":3,"m":2},"b":1}}`},
+		"inside a removed entry":  {protocol.KeepRecipes, 0, `{"parts":{"b":1}}`, ``},
+		"inside a cleared field":  {protocol.KeepRecipes, 0, `{"parts":null}`, ``},
+		"other data at the queue": {protocol.KeepRecipes, 0, `{"mail":"text"}`, ``},
+		"not an object":           {protocol.KeepRecipes, 0, `1`, ``},
+		"an import":               {protocol.KeepNothing, 0, `{}`, `{}`},
+		"a revert":                {0, protocol.SpareTemporary, `{}`, `{}`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := withRecipes(t, KeepLevel)
-			before, put := d.State(), writeText(t, OpPut, "r", c.json)
+			d := withRecipes(t, protocol.KeepLevel)
+			before, put := d.State(), writeText(t, protocol.OpPut, "r", c.json)
 			put.Keeps, put.Spares = c.keeps, c.spares
-			write := Transaction{Operations: []Operation{put}}
+			write := protocol.Transaction{Operations: []protocol.Operation{put}}
 			view := NewView(before.Tree)
 			view.FollowRecipes(before)
 			view.Apply(write)
@@ -106,12 +107,12 @@ func TestPutKeepsOrDeletesRecipesOnRequest(t *testing.T) {
 			got, after := d.item("r").Value().String(), d.State()
 			switch {
 			case c.want == "":
-				if answer.Code != CodeRecipeInUse || got != storedRecord {
+				if answer.Code != protocol.CodeRecipeInUse || got != storedRecord {
 					t.Errorf("got %s and %v, want a refusal", got, answer.Code.Err())
 				}
 			case got != c.want || view.Tree().Digest() != after.Tree.Digest():
 				t.Errorf("got %s and %v, and the view has %v; want %s", got, answer.Code.Err(), view.Tree().Root().Value(), c.want)
-			case c.keeps == KeepRecipes:
+			case c.keeps == protocol.KeepRecipes:
 				task, _ := after.Tree.Get(parsePath(t, "r.mail.tasks.k"))
 				declared := slices.Collect(after.Declarations(DeclarationFilter{Prefix: tree.Path{"r"}}))
 				if task.Newest() > before.Tree.Revision() || len(declared) != 3 {
@@ -124,31 +125,31 @@ func TestPutKeepsOrDeletesRecipesOnRequest(t *testing.T) {
 
 func TestMemoryDeltaDoesNotCreditKeptItems(t *testing.T) {
 	for name, c := range map[string]struct {
-		keeps  Keep
+		keeps  protocol.Keep
 		fields string
 	}{
-		"an undeclared queue":      {KeepRecipes, ``},
-		"a nil field at the queue": {KeepRecipes, `"mail":null,`},
-		"a collection":             {KeepObjects, ``},
-		"all others":               {KeepOthers, ``},
+		"an undeclared queue":      {protocol.KeepRecipes, ``},
+		"a nil field at the queue": {protocol.KeepRecipes, `"mail":null,`},
+		"a collection":             {protocol.KeepObjects, ``},
+		"all others":               {protocol.KeepOthers, ``},
 	} {
-		d := withRecipes(t, KeepLevel)
+		d := withRecipes(t, protocol.KeepLevel)
 		d.must(set(t, "r.mail.tasks.k.value", fmt.Sprintf(`"%04000d"`, 0)))
-		if c.keeps != KeepRecipes {
+		if c.keeps != protocol.KeepRecipes {
 			d.must(set(t, "r.orders.o1", fmt.Sprintf(`"%04000d"`, 0)))
 		}
-		put := writeText(t, OpPut, "r", fmt.Sprintf(`{%s"text":"%02000d"}`, c.fields, 0))
+		put := writeText(t, protocol.OpPut, "r", fmt.Sprintf(`{%s"text":"%02000d"}`, c.fields, 0))
 		put.Keeps = c.keeps
 		before := d.State()
 		d.must(put)
-		predicted, grown := before.MemoryDelta(Transaction{Operations: []Operation{put}}).Alone, d.State().Memory()-before.Memory()
+		predicted, grown := before.MemoryDelta(protocol.Transaction{Operations: []protocol.Operation{put}}).Alone, d.State().Memory()-before.Memory()
 		const rounding = 1 // tree.EstimateMemory rounds bytes/8 down, for the new item in the estimate and for the whole tree in Memory
 		if grown <= 0 || predicted+rounding < grown {
 			t.Errorf("%s: the state has grown by %d bytes, and the estimate is %d", name, grown, predicted)
 		}
 		// A full cluster must still accept a record that shrinks.
 		put.Value, put.Omitted = parseValue(t, `{"other":1}`), []string{"text"}
-		predicted = d.State().MemoryDelta(Transaction{Operations: []Operation{put}}).Alone
+		predicted = d.State().MemoryDelta(protocol.Transaction{Operations: []protocol.Operation{put}}).Alone
 		if predicted > 0 {
 			t.Errorf("%s: the estimate for a smaller record is %d", name, predicted)
 		}
@@ -156,35 +157,35 @@ func TestMemoryDeltaDoesNotCreditKeptItems(t *testing.T) {
 }
 
 func TestPutAroundRecipesPaysForEachChild(t *testing.T) {
-	d := withRecipes(t, KeepLevel)
+	d := withRecipes(t, protocol.KeepLevel)
 	members := map[string]tree.Value{}
 	for i := range 100 {
 		members[fmt.Sprint("k", i)] = tree.NullValue()
 	}
-	d.must(write(OpSet, tree.ObjectValue(members), "r"))
-	put := writeText(t, OpPut, "r", `{}`)
-	put.Keeps = KeepRecipes
+	d.must(write(protocol.OpSet, tree.ObjectValue(members), "r"))
+	put := writeText(t, protocol.OpPut, "r", `{}`)
+	put.Keeps = protocol.KeepRecipes
 	draft := d.State().draft()
-	draft.cost.begin(MaxCost - 50*operationCost)
-	answer := draft.apply(&Transaction{Operations: []Operation{put}})
-	if answer.Code != CodeTooLarge || draft.Tree().Digest() != d.State().Tree.Digest() {
+	draft.cost.begin(MaxCost - 50*protocol.OperationCost)
+	answer := draft.apply(&protocol.Transaction{Operations: []protocol.Operation{put}})
+	if answer.Code != protocol.CodeTooLarge || draft.Tree().Digest() != d.State().Tree.Digest() {
 		t.Errorf("got %v, want ErrTooLarge and no change", answer.Code.Err())
 	}
 }
 
 func TestKeepsIsEncodedAndNeedsItsLevel(t *testing.T) {
 	path := tree.Path{"a"}
-	leave := Operation{Kind: OpOnLeave, Path: path, Leave: []Operation{{Kind: OpPut, Path: path, Keeps: KeepRecipes, Omitted: []string{"b"}}}}
-	want := Transaction{
-		Conditions: []Condition{{Kind: CondNoNewData, Path: path, Revision: 300}, {Kind: CondFieldsUnmodified, Path: path, Revision: 300, Stored: 1, Fields: []string{"b", "c"}}},
-		Operations: []Operation{{Kind: OpReplace, Path: path, Keeps: KeepNothing}, leave},
+	leave := protocol.Operation{Kind: protocol.OpOnLeave, Path: path, Leave: []protocol.Operation{{Kind: protocol.OpPut, Path: path, Keeps: protocol.KeepRecipes, Omitted: []string{"b"}}}}
+	want := protocol.Transaction{
+		Conditions: []protocol.Condition{{Kind: protocol.CondNoNewData, Path: path, Revision: 300}, {Kind: protocol.CondFieldsUnmodified, Path: path, Revision: 300, Stored: 1, Fields: []string{"b", "c"}}},
+		Operations: []protocol.Operation{{Kind: protocol.OpReplace, Path: path, Keeps: protocol.KeepNothing}, leave},
 	}
-	mustBeGolden(t, "command_keeps.v1", transactionCommand(Header{4096, 300, 299}, want))
-	got, err := DecodeCommand(golden(t, "command_keeps.v1"))
+	mustBeGolden(t, "command_keeps.v1", transactionCommand(protocol.Header{Session: 4096, Sequence: 300, Floor: 299}, want))
+	got, err := protocol.DecodeCommand(golden(t, "command_keeps.v1"))
 	if err != nil || !reflect.DeepEqual(got.Transaction, want) {
 		t.Errorf("read as %+v with error %v", got, err)
 	}
-	for _, o := range []Operation{{Kind: OpSet, Keeps: KeepRecipes}, {Kind: OpPut, Keeps: KeepOthers + 1}, {Kind: OpPut, Keeps: KeepRecipes, Spares: SpareTemporary}} {
+	for _, o := range []protocol.Operation{{Kind: protocol.OpSet, Keeps: protocol.KeepRecipes}, {Kind: protocol.OpPut, Keeps: protocol.KeepOthers + 1}, {Kind: protocol.OpPut, Keeps: protocol.KeepRecipes, Spares: protocol.SpareTemporary}} {
 		o.Path = path
 		err = o.Validate()
 		if !errors.Is(err, tree.ErrInvalid) {
@@ -192,10 +193,10 @@ func TestKeepsIsEncodedAndNeedsItsLevel(t *testing.T) {
 		}
 	}
 	var file bytes.Buffer
-	err = Backup{Tree: tree.New(), Lives: []Operation{leave}}.Encode(&file)
+	err = Backup{Tree: tree.New(), Lives: []protocol.Operation{leave}}.Encode(&file)
 	version := file.Bytes()[len(backupMagic)+1]
 	backup, unreadable := DecodeBackup(&file)
-	if err != nil || unreadable != nil || version != keepsBackupVersion || backup.Level() != KeepLevel {
+	if err != nil || unreadable != nil || version != keepsBackupVersion || backup.Level() != protocol.KeepLevel {
 		t.Errorf("the backup has version %d and level %d, with the errors %v and %v", version, backup.Level(), err, unreadable)
 	}
 }

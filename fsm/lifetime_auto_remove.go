@@ -1,6 +1,9 @@
 package fsm
 
-import "example.com/gstate/tree"
+import (
+	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/tree"
+)
 
 // Expelled describes an item that was removed automatically, because its lease
 // expired or its owning item or session went away.
@@ -17,10 +20,10 @@ type Expelled struct {
 // automatic.
 func (d *Draft) autoRemove(path tree.Path, reason Reason) {
 	d.reasons = d.reasons.With(reason)
-	d.noteRemovedBy(Operation{Kind: OpRemove, Path: path})
+	d.noteRemovedBy(protocol.Operation{Kind: protocol.OpRemove, Path: path})
 	d.lifetimes.must(d.edit.Remove(path))
 	d.expelled = append(d.expelled, Expelled{Path: path, Revision: d.edit.Revision() + 1, Reason: reason})
-	d.dropDeclarations(Operation{Kind: OpRemove, Path: path})
+	d.dropDeclarations(protocol.Operation{Kind: protocol.OpRemove, Path: path})
 	d.endRemovedBeneath(path)
 	d.endRemovedNew(path)
 	d.noteEmptied(path[:len(path)-1])

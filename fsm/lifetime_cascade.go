@@ -3,6 +3,7 @@ package fsm
 import (
 	"strconv"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -40,7 +41,7 @@ func (l lifetimeIndex) queueCascade(ended lifetime, reason Reason) {
 
 // enqueue appends an entry to the queue and returns its path.
 func (l lifetimeIndex) enqueue(members map[string]tree.Value) tree.Path {
-	l.cost.charge(recordCost)
+	l.cost.charge(protocol.RecordCost)
 	last, _ := l.edit.Get(tree.Path{indexLast})
 	n := last.Value().Int() + 1
 	l.set(tree.Path{indexLast}, tree.IntValue(n))
@@ -82,7 +83,7 @@ func (d *Draft) cascadeStep(ended tree.Item) int {
 		d.lifetimes.resumeDetach(at, ended)
 		return 0
 	}
-	d.cost.charge(checkCost)
+	d.cost.charge(protocol.CheckCost)
 	owned, _ := ended.Child(fieldDependents)
 	if dependent, ok := firstChild(owned); ok {
 		key, created := dependent.Key(), uint64(dependent.Value().Int())
@@ -103,7 +104,7 @@ func (d *Draft) cascadeStep(ended tree.Item) int {
 		d.reasons = d.reasons.With(Reason(reason.Value().Int()))
 	}
 	d.lifetimes.remove(at)
-	d.implied.onLeave.subtract(onLeaveMemory(encoded))
+	d.implied.onLeave.Subtract(protocol.OnLeaveMemory(encoded))
 	return 1 + d.runOnLeave(encoded, cost)
 }
 

@@ -3,11 +3,12 @@ package fsm
 import (
 	"fmt"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
-// CheckNoLifetimes returns an error that matches [ErrWrongKind] if an item at or below path has a lease, an owner,
-// dependents, on-leave operations or the mark of [OpDeleteWhenEmpty]. The error names one such item.
+// CheckNoLifetimes returns an error that matches [protocol.ErrWrongKind] if an item at or below path has a lease, an owner,
+// dependents, on-leave operations or the mark of [protocol.OpDeleteWhenEmpty]. The error names one such item.
 func (s State) CheckNoLifetimes(path tree.Path) (err error) {
 	records, _ := s.Lives.Get(atRecords)
 	item, _ := s.Tree.Get(path)
@@ -16,7 +17,7 @@ func (s State) CheckNoLifetimes(path tree.Path) (err error) {
 			return
 		}
 		if rule := s.describeLifetime(record); rule != "" {
-			err = fmt.Errorf("%w: %v %s", ErrWrongKind, at, rule)
+			err = fmt.Errorf("%w: %v %s", protocol.ErrWrongKind, at, rule)
 		}
 	})
 	return err

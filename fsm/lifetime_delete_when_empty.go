@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -26,22 +27,18 @@ const (
 	markedObject emptyMark = 2
 )
 
-// maxMarkedParents limits the lifetime records that one operation creates, each of which copies its
-// path, and the deletions that one removal triggers.
-const maxMarkedParents = 8
-
 // deleteWhenEmpty applies OpDeleteWhenEmpty.
-func (d *Draft) deleteWhenEmpty(o Operation) error {
+func (d *Draft) deleteWhenEmpty(o protocol.Operation) error {
 	item, err := d.itemAt(o.Kind, o.Path)
 	if err != nil {
 		return err
 	}
 	if item.Kind() != tree.Object {
-		return fmt.Errorf("%w: cannot apply %v to an item of kind %v", ErrWrongKind, o.Kind, item.Kind())
+		return fmt.Errorf("%w: cannot apply %v to an item of kind %v", protocol.ErrWrongKind, o.Kind, item.Kind())
 	}
 	d.mark(o.Path, item, markedObject)
 	d.noteEmptied(o.Path)
-	for n := len(o.Path) - 1; n > 0 && n >= len(o.Path)-maxMarkedParents; n-- {
+	for n := len(o.Path) - 1; n > 0 && n >= len(o.Path)-protocol.MaxMarkedParents; n-- {
 		parent, _ := d.edit.Get(o.Path[:n])
 		if parent.Created() <= d.edit.Revision() || !d.mark(o.Path[:n], parent, markedParent) {
 			break
@@ -52,7 +49,7 @@ func (d *Draft) deleteWhenEmpty(o Operation) error {
 
 // mark raises the mark of the item at path, and reports whether it was lower.
 func (d *Draft) mark(path tree.Path, item tree.Item, mark emptyMark) bool {
-	d.cost.charge(recordCost + 4*pathCost(path))
+	d.cost.charge(protocol.RecordCost + 4*pathCost(path))
 	record, stored := d.lifetimes.current(path, item.Created())
 	if record.empty >= mark {
 		return false
@@ -66,11 +63,11 @@ func (d *Draft) mark(path tree.Path, item tree.Item, mark emptyMark) bool {
 }
 
 // noteEmptiedBy records the object whose last child o may have removed.
-func (d *Draft) noteEmptiedBy(o Operation) {
+func (d *Draft) noteEmptiedBy(o protocol.Operation) {
 	switch o.Kind {
-	case OpRemove, OpDelete:
+	case protocol.OpRemove, protocol.OpDelete:
 		d.noteEmptied(o.Path[:len(o.Path)-1])
-	case OpReplace, OpPut:
+	case protocol.OpReplace, protocol.OpPut:
 		d.noteEmptied(o.Path)
 	}
 }
@@ -97,7 +94,7 @@ func (d *Draft) deleteEmptied() {
 	}
 	defer d.cost.restoreMode(d.cost.enterCleanup())
 	for _, path := range d.emptied {
-		top := len(path) - maxMarkedParents
+		top := len(path) - protocol.MaxMarkedParents
 		for least := markedObject; len(path) >= top && d.deleteIfMarked(path, least); least = markedParent {
 			path = path[:len(path)-1]
 		}
@@ -113,21 +110,21 @@ func (d *Draft) deleteIfMarked(path tree.Path, least emptyMark) bool {
 	if !empty {
 		return false
 	}
-	d.cost.charge(checkCost + pathCost(path))
+	d.cost.charge(protocol.CheckCost + pathCost(path))
 	record, ok := d.lifetimes.at(path)
 	parent, _ := d.edit.Get(path[:len(path)-1])
 	if !ok || record.created != item.Created() || record.empty < least || parent.Kind() != tree.Object {
 		return false
 	}
-	d.cost.charge(operationCost)
+	d.cost.charge(protocol.OperationCost)
 	d.lifetimes.end(record, ReasonKeeper)
 	d.noteFinished(path, item)
 	d.lifetimes.must(d.edit.Remove(path))
-	d.dropDeclarations(Operation{Kind: OpRemove, Path: path})
+	d.dropDeclarations(protocol.Operation{Kind: protocol.OpRemove, Path: path})
 	return true
 }
 
-// DeletedWhenEmpty reports whether the item at path has the mark of [OpDeleteWhenEmpty].
+// DeletedWhenEmpty reports whether the item at path has the mark of [protocol.OpDeleteWhenEmpty].
 func (s State) DeletedWhenEmpty(path tree.Path) bool {
 	record := decodeLifetime(s.recordAt(path))
 	return record.empty == markedObject && s.alive(record)

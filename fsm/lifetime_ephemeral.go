@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"strings"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -16,7 +17,7 @@ import (
 // write starts a new lease. A node that was unreachable for too long thus loses its
 // ephemeral items but can still learn the outcome of its writes.
 //
-// From leasePerTTLLevel on, a session has one record and lease for each TTL among its items, and
+// From LeasePerTTLLevel on, a session has one record and lease for each TTL among its items, and
 // a refresh renews them all. Below that level it has one, with the TTL of its latest OpEphemeral.
 
 // maxExactTTLs bounds the cost of a refresh. A session with that many leases rounds further TTLs
@@ -28,13 +29,13 @@ const sessionPrefix = "s"
 
 // makeEphemeral makes the command's session an owner of the item, replacing any
 // other session.
-func (d *Draft) makeEphemeral(o Operation) error {
+func (d *Draft) makeEphemeral(o protocol.Operation) error {
 	dependent, err := d.lifetimeAt(o.Kind, o.Path)
 	if err != nil {
 		return err
 	}
 	key, ttl := sessionKey(d.session), uint64(o.Value.Int())
-	if d.level >= leasePerTTLLevel {
+	if d.level >= protocol.LeasePerTTLLevel {
 		key, ttl = d.leaseFor(ttl)
 	}
 	// Session keys sort after all item keys.
@@ -46,7 +47,7 @@ func (d *Draft) makeEphemeral(o Operation) error {
 	session := d.lifetimes.ofSession(key)
 	// A lease that has seen a tick would end less than ttl after this write.
 	_, fresh := d.lifetimes.edit.Get(tree.Path{indexNew, key})
-	if session.ttl != ttl || d.level >= leasePerTTLLevel && !fresh {
+	if session.ttl != ttl || d.level >= protocol.LeasePerTTLLevel && !fresh {
 		d.lifetimes.grantLease(session, ttl)
 	}
 	d.lifetimes.addOwner(dependent, session)
@@ -58,7 +59,7 @@ func (d *Draft) leaseFor(ttl uint64) (key string, granted uint64) {
 	// The fixed width makes the shortest TTL sort first.
 	keyOf := func(ttl uint64) string { return fmt.Sprintf("%s-%014d", sessionKey(d.session), ttl) }
 	if _, exists := d.lifetimes.get(keyOf(ttl)); !exists {
-		d.cost.charge(2 * recordCost)
+		d.cost.charge(2 * protocol.RecordCost)
 		if len(d.lifetimes.leasesOf(d.session, maxExactTTLs)) == maxExactTTLs {
 			step := uint64(1) << max(bits.Len64(ttl)-roundedTTLBits, 0)
 			ttl = min((ttl+step-1)/step*step, MaxLease)
@@ -68,7 +69,7 @@ func (d *Draft) leaseFor(ttl uint64) (key string, granted uint64) {
 }
 
 // sessionRecords returns the keys of a session's first n records among all records: the one from below
-// leasePerTTLLevel if there is one, and then the others by ascending TTL.
+// LeasePerTTLLevel if there is one, and then the others by ascending TTL.
 func sessionRecords(all tree.Item, session uint64, n int) (keys []string) {
 	first := sessionKey(session)
 	for key := range all.ChildrenFrom(all.Position(first)) {

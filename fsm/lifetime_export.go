@@ -5,12 +5,13 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // allowedInBackup reports whether State.Lasting returns operations of this kind.
-func (k OperationKind) allowedInBackup() bool {
-	return k == OpExpire || k == OpKeepWhile || k == OpOnLeave || k == OpDelete || k == OpQuota || k == OpDeclare || k == OpDeleteWhenEmpty
+func allowedInBackup(k protocol.OperationKind) bool {
+	return k == protocol.OpExpire || k == protocol.OpKeepWhile || k == protocol.OpOnLeave || k == protocol.OpDelete || k == protocol.OpQuota || k == protocol.OpDeclare || k == protocol.OpDeleteWhenEmpty
 }
 
 // Lasting returns the operations that recreate the state's item lifetimes, declarations and
@@ -20,8 +21,8 @@ func (k OperationKind) allowedInBackup() bool {
 // after all lifetimes are set. When the operations are applied, the owning sessions
 // may no longer exist, so these items are removed with the usual consequences for
 // dependents and on-leave operations.
-func (s State) Lasting() []Operation {
-	var lifetimeOps, deletes []Operation
+func (s State) Lasting() []protocol.Operation {
+	var lifetimeOps, deletes []protocol.Operation
 	all, _ := s.Lives.Get(atRecords)
 	declarations, quotas := s.exportDeclarations(func(Declaration) bool { return true }), s.Quotas()
 	lifetimeOps = slices.Grow(lifetimeOps, all.Len()+len(declarations)+len(quotas)) // most records have only a lease
@@ -33,7 +34,7 @@ func (s State) Lasting() []Operation {
 		h := s.exportLifetime(item, held)
 		lifetimeOps = append(lifetimeOps, h.operations()...)
 		if h.orphan || h.session != 0 {
-			deletes = append(deletes, Operation{Kind: OpDelete, Path: held.path})
+			deletes = append(deletes, protocol.Operation{Kind: protocol.OpDelete, Path: held.path})
 		}
 	}
 	lifetimeOps = append(append(lifetimeOps, declarations...), deletes...)
@@ -51,7 +52,7 @@ type portableLifetime struct {
 	// session is the ID of the owning session, or 0. sessionTTL is the TTL of its lease.
 	session, sessionTTL uint64
 	// rules are the item's OpKeepWhile and OpOnLeave operations.
-	rules []Operation
+	rules []protocol.Operation
 	// orphan reports that an owner is already gone, so the item's removal is pending.
 	orphan bool
 }
@@ -75,23 +76,23 @@ func (s State) exportLifetime(item tree.Item, of lifetime) portableLifetime {
 			h.session, _ = strconv.ParseUint(id, 10, 64) // written by sessionKey
 			h.sessionTTL = by.ttl
 		default:
-			h.rules = append(h.rules, Operation{Kind: OpKeepWhile, Path: of.path, Keeper: by.path})
+			h.rules = append(h.rules, protocol.Operation{Kind: protocol.OpKeepWhile, Path: of.path, Keeper: by.path})
 		}
 	}
 	if onLeave, ok := item.Child(fieldOnLeave); ok {
-		d := decoder{rest: onLeave.Value().Bytes()} // written by setOnLeave
-		h.rules = append(h.rules, Operation{Kind: OpOnLeave, Path: of.path, Leave: decodeList(&d, MaxLeave, decodeFlatOperation)})
+		d := protocol.Decoder{Rest: onLeave.Value().Bytes()} // written by setOnLeave
+		h.rules = append(h.rules, protocol.Operation{Kind: protocol.OpOnLeave, Path: of.path, Leave: protocol.ReadList(&d, MaxLeave, protocol.DecodeFlatOperation)})
 	}
 	return h
 }
 
 // operations returns the operations that recreate the lifetime, except for the
 // owning session.
-func (h portableLifetime) operations() []Operation {
+func (h portableLifetime) operations() []protocol.Operation {
 	if h.remaining == 0 {
 		return h.rules
 	}
-	return append([]Operation{{Kind: OpExpire, Path: h.path, Value: tree.IntValue(int64(h.remaining))}}, h.rules...)
+	return append([]protocol.Operation{{Kind: protocol.OpExpire, Path: h.path, Value: tree.IntValue(int64(h.remaining))}}, h.rules...)
 }
 
 // alive reports whether the item that l describes is still in the tree.

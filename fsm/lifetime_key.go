@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -15,24 +16,16 @@ import (
 //	ordered   "p", and then each key of the path after its length, which is one UTF-8 character
 //	session   "s" and a session ID, which from level 4 on is followed by "-" and a TTL
 //
-// From orderedLevel on, the new record of an item gets an ordered key. The records of a subtree are then
+// From OrderedLevel on, the new record of an item gets an ordered key. The records of a subtree are then
 // adjacent, so a removal finds them without visiting others, and a record need not store its path. A sweep
 // converts the hashed records of earlier levels, except those to which other entries refer.
 const orderedPrefix = "p"
-
-const (
-	// maxPlainKey is the length up to which an ordered key contains its whole path. A longer one is
-	// truncated, and ends in the hash of the path.
-	maxPlainKey = 256
-	// maxRecordKey is the length of the longest key.
-	maxRecordKey = maxPlainKey + 64
-)
 
 func isHashedKey(key string) bool { return key < orderedPrefix }
 
 // isPlainKey reports whether key is ordered and contains its whole path.
 func isPlainKey(key string) bool {
-	return len(key) <= maxPlainKey && strings.HasPrefix(key, orderedPrefix)
+	return len(key) <= protocol.MaxPlainKey && strings.HasPrefix(key, orderedPrefix)
 }
 
 // keyRange selects the records whose ordered keys have it as a prefix, unless it is hashedRange.
@@ -44,10 +37,10 @@ const hashedRange, orderedRange keyRange = "", orderedPrefix
 // rangeOf returns the range of the ordered records at and below path. If the path is too long, exact is
 // false, and the range includes other paths with the same beginning.
 func rangeOf(path tree.Path) (r keyRange, exact bool) {
-	key := append(make([]byte, 0, maxRecordKey), orderedPrefix...)
+	key := append(make([]byte, 0, protocol.MaxRecordKey), orderedPrefix...)
 	for _, name := range path {
-		if key = append(utf8.AppendRune(key, rune(len(name))), name...); len(key) > maxPlainKey {
-			end := maxPlainKey
+		if key = append(utf8.AppendRune(key, rune(len(name))), name...); len(key) > protocol.MaxPlainKey {
+			end := protocol.MaxPlainKey
 			for !utf8.RuneStart(key[end]) {
 				end--
 			}
@@ -184,7 +177,7 @@ func hasHashed(records tree.Item) bool {
 // recordAt returns the record for path, which may be that of a removed item, or the zero Item.
 func (s State) recordAt(path tree.Path) tree.Item {
 	records, _ := s.Lives.Get(atRecords)
-	_, record := findRecord(records, path, s.Level >= orderedLevel)
+	_, record := findRecord(records, path, s.Level >= protocol.OrderedLevel)
 	return record
 }
 

@@ -1,24 +1,13 @@
 package fsm
 
 import (
-	"fmt"
 	"iter"
 	"math"
 	"strconv"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
-
-// A lease keeps an item or session alive until a time on the replicated clock. Only
-// KindTick commands advance that clock; replicas never read their own.
-//
-// A lease starts at the second tick after it is granted. The first tick may have
-// been measured before the grant and only logged after it. The leader measures the
-// second after the first, and so the grant, has been applied. A lease therefore
-// never expires early, and expires late by the time between ticks.
-
-// MaxLease is the longest lease in milliseconds, about 317 years.
-const MaxLease = 10_000_000_000_000
 
 // maxStaleChecks is how many records each tick or session refresh checks for removed
 // items, so that stale records alone do not keep ticks and refreshes going.
@@ -81,7 +70,7 @@ func (l lifetimeIndex) startLeases(now uint64) {
 			}
 			return
 		}
-		l.cost.charge(recordCost + int64(len(key))*byteCost)
+		l.cost.charge(protocol.RecordCost + int64(len(key))*protocol.ByteCost)
 		record, _ := l.records().Child(key)
 		granted := decodeFields(record)
 		granted.due = now + 1 + granted.ttl
@@ -97,18 +86,18 @@ func (l lifetimeIndex) startLeases(now uint64) {
 	}
 }
 
-// startHashedLeases is startLeases below orderedLevel.
+// startHashedLeases is startLeases below OrderedLevel.
 func (l lifetimeIndex) startHashedLeases(now uint64) {
 	limit := math.MaxInt
 	if l.cost.enforced {
-		limit = maxCleanup / recordCost
+		limit = maxCleanup / protocol.RecordCost
 	}
 	for _, key := range l.first(tree.Path{indexNext}, limit) {
 		if l.cost.paused() {
 			break
 		}
 		granted, _ := l.get(key)
-		l.cost.charge(recordCost + pathCost(granted.path))
+		l.cost.charge(protocol.RecordCost + pathCost(granted.path))
 		due := now + 1 + granted.ttl
 		l.remove(tree.Path{indexNext, key})
 		l.set(tree.Path{indexRecords, key, fieldDue}, tree.IntValue(int64(due)))
@@ -202,7 +191,7 @@ const leasesPerTick = 256
 func (s State) TickBacklog() bool {
 	granted, _ := s.Lives.Get(atNew)
 	_, sweeping := s.Lives.Get(atSweeps)
-	return s.Level >= orderedLevel && (sweeping || granted.Len() >= leasesPerTick)
+	return s.Level >= protocol.OrderedLevel && (sweeping || granted.Len() >= leasesPerTick)
 }
 
 // LeaseRuns reports whether any lease is counting down.
@@ -302,7 +291,7 @@ func (d *Draft) expire(over lifetime) {
 }
 
 // setLease applies OpExpire.
-func (d *Draft) setLease(o Operation) error {
+func (d *Draft) setLease(o protocol.Operation) error {
 	item, err := d.itemAt(o.Kind, o.Path)
 	if err != nil {
 		return err
@@ -316,7 +305,7 @@ func (d *Draft) setLease(o Operation) error {
 }
 
 // persist applies OpPersist.
-func (d *Draft) persist(o Operation) error {
+func (d *Draft) persist(o protocol.Operation) error {
 	item, err := d.lifetimeAt(o.Kind, o.Path)
 	if err != nil {
 		return err
@@ -325,14 +314,6 @@ func (d *Draft) persist(o Operation) error {
 	d.lifetimes.detach(item)
 	d.lifetimes.remove(tree.Path{indexRecords, item.key, fieldEmpty})
 	d.lifetimes.cleanUp(item.key)
-	return nil
-}
-
-// validLease checks that ttl is an integer from 1 to MaxLease.
-func validLease(ttl tree.Value) error {
-	if ttl.Kind() != tree.Int || ttl.Int() < 1 || ttl.Int() > MaxLease {
-		return fmt.Errorf("%w: lease TTL is %v; it must be 1 to %d ms", tree.ErrInvalid, ttl, uint64(MaxLease))
-	}
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -26,21 +27,21 @@ func (l *leaser) apply(commands ...[]byte) {
 	l.t.Helper()
 	l.index++
 	for _, answer := range applied(l.t, l.m, commandLog(l.index, commands...)) {
-		if answer.Code != CodeOK {
+		if answer.Code != protocol.CodeOK {
 			l.t.Fatal(answer.Code.Err())
 		}
 	}
 }
 
-func (l *leaser) command(operations ...Operation) []byte {
+func (l *leaser) command(operations ...protocol.Operation) []byte {
 	l.sequence++
-	return applyCommand(Header{l.session, l.sequence, l.sequence}, nil, operations)
+	return applyCommand(protocol.Header{Session: l.session, Sequence: l.sequence, Floor: l.sequence}, nil, operations)
 }
 
 // leased returns the operations that insert an item with a lease.
-func leased(key string, ttl int64) []Operation {
+func leased(key string, ttl int64) []protocol.Operation {
 	path := tree.Path{"leased", key}
-	return []Operation{{Kind: OpInsert, Path: path}, {Kind: OpExpire, Path: path, Value: tree.IntValue(ttl)}}
+	return []protocol.Operation{{Kind: protocol.OpInsert, Path: path}, {Kind: protocol.OpExpire, Path: path, Value: tree.IntValue(ttl)}}
 }
 
 // An item that is removed before its lease expires leaves a stale record, which must be collected.
@@ -53,9 +54,9 @@ func TestStaleLeasesAreCollected(t *testing.T) {
 	peak := 0
 	for i := range 10 * minSweepRecords {
 		key := fmt.Sprint("goes", i)
-		l.apply(l.command(leased(key, MaxLease)...), l.command(Operation{Kind: OpRemove, Path: tree.Path{"leased", key}}))
+		l.apply(l.command(leased(key, MaxLease)...), l.command(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"leased", key}}))
 		if i%100 == 0 {
-			l.apply(EncodeTick(1))
+			l.apply(protocol.EncodeTick(1))
 		}
 		held, _ := l.m.State().Lives.Get(tree.Path{indexRecords})
 		peak = max(peak, held.Len())
@@ -77,9 +78,9 @@ func TestExpiriesPerTickAreBounded(t *testing.T) {
 	for i := range items {
 		l.apply(l.command(leased(fmt.Sprint(i), 5)...))
 	}
-	l.apply(EncodeTick(0), EncodeTick(0))
+	l.apply(protocol.EncodeTick(0), protocol.EncodeTick(0))
 	for _, left := range []int{maxExpiriesPerTick + 10, 10, 0} {
-		l.apply(EncodeTick(6))
+		l.apply(protocol.EncodeTick(6))
 		item, _ := l.m.State().Tree.Get(tree.Path{"leased"})
 		wait, needed := l.m.State().NextTick()
 		if item.Len() != left || needed != (left > 0) || wait != 0 {
@@ -93,7 +94,7 @@ func TestLeaseRunsFromSecondTickToExpiry(t *testing.T) {
 	l := newLeaser(t)
 	l.apply(l.command(leased("a", 5)...))
 	for i, want := range []bool{false, true, true, false} {
-		l.apply(EncodeTick(3))
+		l.apply(protocol.EncodeTick(3))
 		if got := l.m.State().LeaseRuns(); got != want {
 			t.Errorf("after tick %d it runs: %v", i+1, got)
 		}
@@ -104,9 +105,9 @@ func TestLeaseRunsFromSecondTickToExpiry(t *testing.T) {
 func TestRemovedItemDoesNotKeepTheClockTicking(t *testing.T) {
 	l := newLeaser(t)
 	l.apply(l.command(leased("a", MaxLease)...))
-	l.apply(EncodeTick(0), EncodeTick(0))
-	l.apply(l.command(Operation{Kind: OpRemove, Path: tree.Path{"leased", "a"}}))
-	l.apply(EncodeTick(1000))
+	l.apply(protocol.EncodeTick(0), protocol.EncodeTick(0))
+	l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"leased", "a"}}))
+	l.apply(protocol.EncodeTick(1000))
 	if wait, needed := l.m.State().NextTick(); needed {
 		t.Errorf("the next tick is needed in %d", wait)
 	}
@@ -119,14 +120,14 @@ func TestClockDoesNotOverflow(t *testing.T) {
 		if l.m.State().Clock == clockMax {
 			break
 		}
-		l.m.Apply(commandLog(l.index+1, EncodeTick(MaxLease)))
+		l.m.Apply(commandLog(l.index+1, protocol.EncodeTick(MaxLease)))
 		l.index++
 	}
 	// The original session has expired.
 	l.index++
 	l.session, l.sequence = opened(t, l.m, l.index), 0
 	l.apply(l.command(leased("a", MaxLease)...))
-	l.apply(EncodeTick(MaxLease), EncodeTick(MaxLease))
+	l.apply(protocol.EncodeTick(MaxLease), protocol.EncodeTick(MaxLease))
 	if clock := l.m.State().Clock; clock != clockMax || l.m.State().Err != nil {
 		t.Errorf("the clock is at %d, %v", clock, l.m.State().Err)
 	}

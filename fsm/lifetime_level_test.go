@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -26,44 +27,44 @@ func (w lifetimeWorkload) path() tree.Path {
 	return series(1+w.IntN(3), func(int) string { return keys[w.IntN(len(keys))] })
 }
 
-func (w lifetimeWorkload) rule() Operation {
+func (w lifetimeWorkload) rule() protocol.Operation {
 	ttl := tree.IntValue(10 + 40*w.Int64N(4))
-	return []Operation{
-		write(OpExpire, ttl), write(OpExpire, ttl), write(OpExpire, ttl, w.path()...), write(OpEphemeral, ttl), {Kind: OpPersist},
-		{Kind: OpKeepWhile, Keeper: w.path()[:1]}, onLeave(nil, write(OpAdd, tree.IntValue(1), "left")), onLeave(nil),
+	return []protocol.Operation{
+		write(protocol.OpExpire, ttl), write(protocol.OpExpire, ttl), write(protocol.OpExpire, ttl, w.path()...), write(protocol.OpEphemeral, ttl), {Kind: protocol.OpPersist},
+		{Kind: protocol.OpKeepWhile, Keeper: w.path()[:1]}, onLeave(nil, write(protocol.OpAdd, tree.IntValue(1), "left")), onLeave(nil),
 	}[w.IntN(8)]
 }
 
 func (w lifetimeWorkload) command(d *driver) []byte {
 	path, fields := w.path(), map[string]tree.Value{"a": word(w.IntN(3)), "ab": word(w.IntN(3)), "1": text(250 * w.IntN(3))}
-	store := write([]OperationKind{OpSet, OpPut, OpInsert, OpUpdate}[w.IntN(4)], []tree.Value{word(w.IntN(3)), tree.ObjectValue(fields), nulls(3)}[w.IntN(3)], path...)
-	operations := []Operation{store, w.rule(), w.rule()}[:1+w.IntN(3)]
+	store := write([]protocol.OperationKind{protocol.OpSet, protocol.OpPut, protocol.OpInsert, protocol.OpUpdate}[w.IntN(4)], []tree.Value{word(w.IntN(3)), tree.ObjectValue(fields), nulls(3)}[w.IntN(3)], path...)
+	operations := []protocol.Operation{store, w.rule(), w.rule()}[:1+w.IntN(3)]
 	switch w.IntN(20) {
 	case 0, 1, 2:
-		return EncodeTick(w.Uint64N(20))
+		return protocol.EncodeTick(w.Uint64N(20))
 	case 3:
-		return AppendCommand(nil, []Kind{KindRefresh, KindRefresh, KindLeave}[w.IntN(3)], Header{Session: d.session}, nil)
+		return protocol.AppendCommand(nil, []protocol.Kind{protocol.KindRefresh, protocol.KindRefresh, protocol.KindLeave}[w.IntN(3)], protocol.Header{Session: d.session}, nil)
 	case 4, 5:
-		operations = []Operation{deletion(path...), {Kind: OpRemove, Path: w.path()}}[:1+w.IntN(2)]
+		operations = []protocol.Operation{deletion(path...), {Kind: protocol.OpRemove, Path: w.path()}}[:1+w.IntN(2)]
 	case 6:
-		operations = append([]Operation{deletion(path...)}, operations...)
+		operations = append([]protocol.Operation{deletion(path...)}, operations...)
 	case 7:
-		operations = []Operation{write(OpRemoveAt, tree.IntValue(0), path...)}
+		operations = []protocol.Operation{write(protocol.OpRemoveAt, tree.IntValue(0), path...)}
 	case 8:
-		operations = []Operation{write(OpSet, tree.ObjectValue(fields), "marked", path[0]), {Kind: OpDeleteWhenEmpty}, day()}[:2+w.IntN(2)]
+		operations = []protocol.Operation{write(protocol.OpSet, tree.ObjectValue(fields), "marked", path[0]), {Kind: protocol.OpDeleteWhenEmpty}, day()}[:2+w.IntN(2)]
 	case 9:
-		operations = []Operation{write(OpPut, tree.ObjectValue(nil), "marked", path[0])}
+		operations = []protocol.Operation{write(protocol.OpPut, tree.ObjectValue(nil), "marked", path[0])}
 	case 10:
 		operations = nil
 		for i := range w.group {
-			operations = append(operations, write(OpSet, word(i), path.Child(strconv.Itoa(i))...), write(OpExpire, tree.IntValue(50+int64(i%2))))
+			operations = append(operations, write(protocol.OpSet, word(i), path.Child(strconv.Itoa(i))...), write(protocol.OpExpire, tree.IntValue(50+int64(i%2))))
 		}
 	}
-	return d.encode(Transaction{Operations: operations})
+	return d.encode(protocol.Transaction{Operations: operations})
 }
 
 // step applies one command in an entry of its own.
-func (d *driver) step(command []byte) Answer {
+func (d *driver) step(command []byte) protocol.Answer {
 	d.index++
 	return applied(d.t, d.Machine, commandLog(d.index, command))[0]
 }
@@ -72,7 +73,7 @@ func (d *driver) step(command []byte) Answer {
 // the logs of those releases must replay to the same state.
 func TestLifetimesOfReleasedLevelsAreUnchanged(t *testing.T) {
 	for _, c := range []struct {
-		level           Level
+		level           protocol.Level
 		commands, group int
 		want            string
 	}{
@@ -82,7 +83,7 @@ func TestLifetimesOfReleasedLevelsAreUnchanged(t *testing.T) {
 		w, d, sum := lifetimeWorkload{rand.New(rand.NewPCG(uint64(c.level), 5)), c.group}, newDriver(t, c.level), sha256.New()
 		for range c.commands {
 			answer, s := d.step(w.command(d)), d.State()
-			fmt.Fprintln(sum, int(answer.Code), answer.At, s.Tree.Digest(), s.Lives.Digest(), narrowModel.State(s))
+			fmt.Fprintln(sum, int(answer.Code), answer.At, s.Tree.Digest(), s.Lives.Digest(), s.MemoryUnder(protocol.NarrowModel))
 		}
 		if got := fmt.Sprintf("%.8x", sum.Sum(nil)); got != c.want {
 			t.Errorf("%d commands at level %d: got %s, want %s", c.commands, c.level, got, c.want)
@@ -96,7 +97,7 @@ func observable(s State) []string {
 	for _, o := range s.Lasting() {
 		left, _ := s.Lease(o.Path)
 		session, item := s.Owners(o.Path)
-		lines = append(lines, fmt.Sprint(string(appendOperations(nil, []Operation{o})), left, session, item, s.DeletedWhenEmpty(o.Path)))
+		lines = append(lines, fmt.Sprint(string(protocol.AppendOperations(nil, []protocol.Operation{o})), left, session, item, s.DeletedWhenEmpty(o.Path)))
 	}
 	slices.Sort(lines)
 	return lines
@@ -119,8 +120,8 @@ func TestOrderedRecordsBehaveLikeHashedOnes(t *testing.T) {
 		var batch [][]byte
 		for i := range 200 {
 			if i == int(seed%3)*60 {
-				ordered.step(EncodeRaise(orderedLevel))
-				batch = append(batch, EncodeRaise(orderedLevel))
+				ordered.step(protocol.EncodeRaise(protocol.OrderedLevel))
+				batch = append(batch, protocol.EncodeRaise(protocol.OrderedLevel))
 			}
 			command := w.command(hashed)
 			want, got := hashed.step(command), ordered.step(command)

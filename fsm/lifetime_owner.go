@@ -1,6 +1,9 @@
 package fsm
 
-import "example.com/gstate/tree"
+import (
+	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/tree"
+)
 
 // An item can have owners and is removed when any of them ends. An owner is either an item, which
 // ends when it is removed in any way, or a session, which ends when its lease expires or is
@@ -10,7 +13,7 @@ import "example.com/gstate/tree"
 // Draft.cascade then removes their dependents.
 
 // keepWhile makes the item at o.Keeper an owner of the item at o.Path.
-func (d *Draft) keepWhile(o Operation) error {
+func (d *Draft) keepWhile(o protocol.Operation) error {
 	dependent, err := d.itemAt(o.Kind, o.Path)
 	if err != nil {
 		return err
@@ -66,7 +69,7 @@ func (l lifetimeIndex) detachFrom(dependent lifetime, owner string) {
 // record from the "beneath" index, ends a session's lease, and deletes the record if it is empty.
 func (l lifetimeIndex) cleanUp(key string) {
 	left, ok := l.get(key)
-	l.cost.charge(checkCost + pathCost(left.path))
+	l.cost.charge(protocol.CheckCost + pathCost(left.path))
 	if !ok || left.hasCascade {
 		return
 	}
@@ -109,7 +112,7 @@ func (l lifetime) indexLists() []tree.Path {
 // indexListsCost returns the cost of updating the item's lists in the "beneath" index. Each list is
 // keyed by the hash of a prefix of the path.
 func (l lifetime) indexListsCost() int64 {
-	return int64(len(l.path)+1) * (indexCost + pathCost(l.path)/2)
+	return int64(len(l.path)+1) * (protocol.IndexCost + pathCost(l.path)/2)
 }
 
 // countBeneath returns the number of indexed items at or below path.
@@ -117,7 +120,7 @@ func (l lifetimeIndex) countBeneath(path tree.Path) int {
 	if all, _ := l.edit.Get(atBeneath); all.Len() == 0 {
 		return 0
 	}
-	l.cost.charge(checkCost/2 + pathCost(path))
+	l.cost.charge(protocol.CheckCost/2 + pathCost(path))
 	if !l.mayListBeneath(path) {
 		return 0
 	}
@@ -144,14 +147,14 @@ func beneath(path tree.Path) tree.Path { return tree.Path{indexBeneath, itemKey(
 
 // endRemoved ends the lifetimes of items that o removed, if they have dependents or
 // on-leave operations or were created in the current change.
-func (d *Draft) endRemoved(o Operation) {
+func (d *Draft) endRemoved(o protocol.Operation) {
 	if indexed, _ := d.lifetimes.edit.Get(atBeneath); indexed.Len() == 0 && len(d.newRecords) == 0 {
 		return
 	}
 	switch o.Kind {
-	case OpSet, OpUpdate:
+	case protocol.OpSet, protocol.OpUpdate:
 		d.endRemovedByMerge(o.Path, o.Value)
-	case OpReplace, OpPut, OpRemove, OpDelete, OpUnion, OpDifference, OpRemoveAt:
+	case protocol.OpReplace, protocol.OpPut, protocol.OpRemove, protocol.OpDelete, protocol.OpUnion, protocol.OpDifference, protocol.OpRemoveAt:
 		d.endRemovedBeneath(o.Path)
 	default:
 		return
@@ -162,7 +165,7 @@ func (d *Draft) endRemoved(o Operation) {
 // endRemovedNew ends the lifetimes of items at or below path that the current change
 // both created and removed.
 func (d *Draft) endRemovedNew(path tree.Path) {
-	d.cost.charge(int64(len(d.newRecords)) * (compareCost + pathCost(path)/lookupCost))
+	d.cost.charge(int64(len(d.newRecords)) * (protocol.CompareCost + pathCost(path)/protocol.LookupCost))
 	for _, record := range d.newRecords {
 		if !record.path.HasPrefix(path) {
 			continue
@@ -190,7 +193,7 @@ func (d *Draft) endRemovedByMerge(path tree.Path, value tree.Value) {
 	for key, member := range value.Members() {
 		if d.cost.paused() {
 			// The scan will visit items that the merge left alone, so the command pays for it.
-			d.cost.spent += int64(min(d.lifetimes.countBeneath(path), MaxCost/checkCost/8)) * checkCost
+			d.cost.spent += int64(min(d.lifetimes.countBeneath(path), MaxCost/protocol.CheckCost/8)) * protocol.CheckCost
 			d.endRemovedBeneath(path)
 			return
 		}

@@ -4,17 +4,18 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 func TestRemovalFindsOnLeaveOperationsUnderEveryFormOfKey(t *testing.T) {
-	long := strings.Repeat("l", maxPlainKey)
-	for _, level := range []Level{orderedLevel - 1, KnownLevel} {
+	long := strings.Repeat("l", protocol.MaxPlainKey)
+	for _, level := range []protocol.Level{protocol.OrderedLevel - 1, protocol.KnownLevel} {
 		for i, parent := range []tree.Path{{"a"}, {""}, {"7", "é"}, {long, "a"}} {
 			d := newDriver(t, level)
 			register := func(group string) {
-				leave := []Operation{write(OpSet, word(1), "left", group)}
-				d.must(write(OpSet, numbered(100), parent.Child(group)...), Operation{Kind: OpOnLeave, Path: parent.Child(group, "7"), Leave: leave})
+				leave := []protocol.Operation{write(protocol.OpSet, word(1), "left", group)}
+				d.must(write(protocol.OpSet, numbered(100), parent.Child(group)...), protocol.Operation{Kind: protocol.OpOnLeave, Path: parent.Child(group, "7"), Leave: leave})
 			}
 			register("g")
 			register("group")

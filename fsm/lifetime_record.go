@@ -4,12 +4,9 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
-
-// A lifetime record is an object with the fields that lifetimeIndex lists. Most records have nothing but a
-// lease, so such a record with a plain key is compact: one leaf with created, ttl and due, 8 bytes each.
-const compactBytes = 24
 
 // lifetime is a decoded lifetime record.
 type lifetime struct {
@@ -51,7 +48,7 @@ func decodeLifetime(record tree.Item) lifetime {
 func decodeFields(record tree.Item) lifetime {
 	read := lifetime{key: record.Key(), compact: record.IsLeaf()}
 	if read.compact {
-		var b [compactBytes]byte
+		var b [protocol.CompactBytes]byte
 		copy(b[:], record.Value().Bytes())
 		read.created, read.ttl, read.due = binary.BigEndian.Uint64(b[:]), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])
 		return read
@@ -82,7 +79,7 @@ func hasLease(record tree.Item) bool { return record.IsLeaf() || has(record, fie
 func (l lifetimeIndex) store(record lifetime) {
 	at := tree.Path{indexRecords, record.key}
 	if record.compact {
-		b := make([]byte, 0, compactBytes)
+		b := make([]byte, 0, protocol.CompactBytes)
 		for _, n := range [...]uint64{record.created, record.ttl, record.due} {
 			b = binary.BigEndian.AppendUint64(b, n)
 		}

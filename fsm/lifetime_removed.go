@@ -5,13 +5,14 @@ import (
 	"slices"
 	"strconv"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // Removing an item must also free its lifetime record, or a full cluster would stay full after its
 // data is gone. Each operation looks up the items that it is about to remove, and the change ends their
 // records when it finishes. If there are too many such items, the change starts a sweep, which ticks
-// continue. That sweep covers the removed subtree, or all records below orderedLevel.
+// continue. That sweep covers the removed subtree, or all records below OrderedLevel.
 
 // fewRemoved is the size up to which a removed subtree is looked up even if a sweep has fewer records
 // to visit, because a sweep also writes to the index.
@@ -20,7 +21,7 @@ const fewRemoved = 64
 // removedItems tracks the items that the current change removes. It may include items that still
 // exist, because an operation can fail or be rolled back.
 type removedItems struct {
-	// tracked is false below removalLevel.
+	// tracked is false below RemovalLevel.
 	tracked bool
 	// keys lists the items that have a lifetime record or are cursors.
 	keys []string
@@ -31,7 +32,7 @@ type removedItems struct {
 	subtrees []removedSubtree
 	// widened counts those that stand for several removals, because the budget was spent.
 	widened int
-	// untracked reports that keys is incomplete. It is false from orderedLevel on.
+	// untracked reports that keys is incomplete. It is false from OrderedLevel on.
 	untracked bool
 	// temporary lists the temporary items among keys, and bound the other bound ones. If those are incomplete, records has
 	// all lifetime records from before the removal.
@@ -64,7 +65,7 @@ func (r *removedItems) extensible(path tree.Path) tree.Path {
 	return r.path
 }
 
-// spendOnLookup charges for one lookup, and reports whether the tracking continues. From orderedLevel on it
+// spendOnLookup charges for one lookup, and reports whether the tracking continues. From OrderedLevel on it
 // always does, because noteSubtree takes over.
 func (d *Draft) spendOnLookup(cost int64) bool {
 	r := &d.removed
@@ -84,27 +85,27 @@ func (d *Draft) tracksRemovals() bool {
 
 // noteRemovedBy tracks the items that o is about to remove. Draft.replaceTail does that for array
 // operations.
-func (d *Draft) noteRemovedBy(o Operation) {
+func (d *Draft) noteRemovedBy(o protocol.Operation) {
 	if !d.tracksRemovals() {
 		return
 	}
 	item, exists := d.edit.Get(o.Path)
-	removal := o.Kind == OpRemove || o.Kind == OpDelete
+	removal := o.Kind == protocol.OpRemove || o.Kind == protocol.OpDelete
 	if !exists || !removal && item.Len() == 0 {
 		return
 	}
 	switch path := d.removed.extensible(o.Path); {
 	case removal:
 		d.noteRemoved(path, item)
-	case o.Kind == OpReplace || o.Kind == OpPut:
+	case o.Kind == protocol.OpReplace || o.Kind == protocol.OpPut:
 		d.noteReplaced(path, item, 0, o.Value)
-	case o.Kind == OpSet && len(path) == 0 && o.Value.Kind() == tree.Array: // the root is merged by index
+	case o.Kind == protocol.OpSet && len(path) == 0 && o.Value.Kind() == tree.Array: // the root is merged by index
 		for i, element := range o.Value.Elements() {
 			key := strconv.Itoa(i)
 			child, _ := item.Child(key)
 			d.noteMerged(append(path, key), child, element)
 		}
-	case o.Kind == OpSet || o.Kind == OpUpdate:
+	case o.Kind == protocol.OpSet || o.Kind == protocol.OpUpdate:
 		d.noteMerged(path, item, o.Value)
 	}
 	if d.removed.untracked {
@@ -133,7 +134,7 @@ func (d *Draft) noteReplaced(path tree.Path, item tree.Item, from int, v tree.Va
 		return
 	}
 	for key, child := range item.ChildrenFrom(from) {
-		if !d.spendOnLookup(lookupCost) {
+		if !d.spendOnLookup(protocol.LookupCost) {
 			return
 		}
 		name := key
@@ -159,7 +160,7 @@ func (d *Draft) noteRemoved(path tree.Path, item tree.Item) {
 	if item.Count() > max(records.Len()+cursors.Len(), fewRemoved) {
 		d.removed.untracked = true
 	}
-	if !d.spendOnLookup(checkCost + pathCost(path)) {
+	if !d.spendOnLookup(protocol.CheckCost + pathCost(path)) {
 		return
 	}
 	var key, hashed string
@@ -199,10 +200,10 @@ func (d *Draft) collectRemoved() {
 	}
 	manyCursors := len(keys) > 0 && d.removed.tracked && d.manyCursors()
 	for ; len(keys) > 0 && !d.removed.untracked && !d.cost.paused(); keys = keys[1:] {
-		// Below orderedLevel, a record with a cascade is left to the scan that is queued for it.
+		// Below OrderedLevel, a record with a cascade is left to the scan that is queued for it.
 		key := keys[0]
 		record, ok := d.lifetimes.get(key)
-		if d.cost.charge(checkCost + pathCost(record.path)); ok && (ordered || !record.hasCascade) && !d.alive(record) {
+		if d.cost.charge(protocol.CheckCost + pathCost(record.path)); ok && (ordered || !record.hasCascade) && !d.alive(record) {
 			d.lifetimes.end(record, ReasonKeeper)
 		}
 		at := tree.Path{settingCursors, key}
@@ -220,7 +221,7 @@ func (d *Draft) collectRemoved() {
 	d.removed.reset()
 }
 
-// requestSweep starts a sweep below orderedLevel, and drops the cursors of removed items if there are many. An
+// requestSweep starts a sweep below OrderedLevel, and drops the cursors of removed items if there are many. An
 // unfinished sweep is not restarted, because it might then never reach the last records.
 func (d *Draft) requestSweep() {
 	if d.manyCursors() {

@@ -3,11 +3,12 @@ package fsm
 import (
 	"slices"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // removedSubtree is an item that an operation removes or replaces, and that is too large for its descendants to
-// be looked up one by one. From orderedLevel on, the change sweeps the range of its path instead.
+// be looked up one by one. From OrderedLevel on, the change sweeps the range of its path instead.
 type removedSubtree struct {
 	path tree.Path
 	keys keyRange
@@ -46,7 +47,7 @@ func (d *Draft) noteSubtree(path tree.Path, item tree.Item) bool {
 	switch {
 	case spent:
 	case !keys.occupied(records) && !hasHashed(records) && !d.manyCursors():
-		r.cost += checkCost
+		r.cost += protocol.CheckCost
 		return true
 	case item.Count() <= fewRemoved, item.Count() <= min(hashedRange.count(records), maxImmediateSweep):
 		return false
@@ -97,13 +98,13 @@ func (s removedSubtree) mostTemporary() int {
 }
 
 // appendRemoved appends the paths of the temporary items in s that no longer exist, and from BoundLevel on those of the bound ones.
-func (s removedSubtree) appendRemoved(lists removedPaths, level Level) removedPaths {
+func (s removedSubtree) appendRemoved(lists removedPaths, level protocol.Level) removedPaths {
 	var shared tree.Path // one allocation for many paths
 	lists.temporary = slices.Grow(lists.temporary, s.mostTemporary())
 	visitRecords(s.records, s.path, s.item, func(path tree.Path, record tree.Item) {
 		paths := &lists.temporary
 		if !isTemporary(s.records, record) {
-			if level < BoundLevel || !isBound(record) {
+			if level < protocol.BoundLevel || !isBound(record) {
 				return
 			}
 			paths = &lists.bound

@@ -1,9 +1,12 @@
 package fsm
 
-import "example.com/gstate/tree"
+import (
+	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/tree"
+)
 
 // Some lists in the lifetime index are unbounded: the owners in a removed subtree, the owners of
-// one item, and the list of all records. From costLevel on, a command processes such a list until
+// one item, and the list of all records. From CostLevel on, a command processes such a list until
 // its cleanup budget is spent, and queues the rest in the index. Meanwhile a removed item keeps its
 // record, which is harmless because a record includes its item's creation revision.
 
@@ -13,13 +16,13 @@ func (d *Draft) scan(list tree.Path, from string) (next string) {
 	const chunk = 256
 	for {
 		keys := d.lifetimes.keysFrom(list, from, chunk+1)
-		d.cost.charge(int64(len(keys)) * lookupCost)
+		d.cost.charge(int64(len(keys)) * protocol.LookupCost)
 		for _, key := range keys[:min(len(keys), chunk)] {
 			if d.cost.paused() {
 				return key
 			}
 			listed, ok := d.lifetimes.get(key)
-			if d.cost.charge(checkCost + pathCost(listed.path)); ok && !d.alive(listed) {
+			if d.cost.charge(protocol.CheckCost + pathCost(listed.path)); ok && !d.alive(listed) {
 				d.lifetimes.end(listed, ReasonKeeper)
 			}
 		}
@@ -59,7 +62,7 @@ func (d *Draft) scanOrQueue(list tree.Path) {
 func (d *Draft) resumeScan(at tree.Path, queued tree.Item) {
 	list, _ := queued.Child(endScan)
 	from, _ := queued.Child(endFrom)
-	d.cost.charge(checkCost)
+	d.cost.charge(protocol.CheckCost)
 	if next := d.scan(tree.Path{indexBeneath, list.Value().Str()}, from.Value().Str()); next != "" {
 		d.lifetimes.set(at.Child(endFrom), tree.StringValue(next))
 	} else {
@@ -67,7 +70,7 @@ func (d *Draft) resumeScan(at tree.Path, queued tree.Item) {
 	}
 }
 
-// sweep collects the records of removed items below orderedLevel, continuing an unfinished pass.
+// sweep collects the records of removed items below OrderedLevel, continuing an unfinished pass.
 func (d *Draft) sweep() {
 	if !d.cost.enforced {
 		d.lifetimes.sweep(d.alive)
@@ -102,7 +105,7 @@ func (l lifetimeIndex) queueDetach(dependent lifetime) {
 
 // resumeDetach updates the next owner of an item that queueDetach detached.
 func (l lifetimeIndex) resumeDetach(at tree.Path, queued tree.Item) {
-	l.cost.charge(recordCost)
+	l.cost.charge(protocol.RecordCost)
 	owners, _ := queued.Child(fieldOwners)
 	first, ok := firstChild(owners)
 	if !ok {

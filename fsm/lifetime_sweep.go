@@ -1,8 +1,11 @@
 package fsm
 
-import "example.com/gstate/tree"
+import (
+	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/tree"
+)
 
-// From orderedLevel on, a sweep covers one keyRange, and only ticks continue it, so that no write pays for
+// From OrderedLevel on, a sweep covers one keyRange, and only ticks continue it, so that no write pays for
 // another's removal. The lifetime index has the unfinished sweeps:
 //
 //	sweeps.RANGE.from    the key at which the sweep continues, or "" for the first
@@ -53,10 +56,10 @@ func (d *Draft) continueSweeps(elapsed uint64) {
 	if _, begun := d.lifetimes.edit.Get(atSwept); begun {
 		granted, _ := d.lifetimes.edit.Get(atNext)
 		byTime := maxSweepStep * int64(min(elapsed, maxSweepStepMillis)) / maxSweepStepMillis
-		step = min(max(step, byTime, int64(granted.Len())*2*recordCost), maxSweepStep)
+		step = min(max(step, byTime, int64(granted.Len())*2*protocol.RecordCost), maxSweepStep)
 	}
 	d.cost.phase()
-	for d.cost.charge(maxCleanup - step); ; d.cost.charge(recordCost) {
+	for d.cost.charge(maxCleanup - step); ; d.cost.charge(protocol.RecordCost) {
 		sweep, ok := d.lifetimes.nextSweep()
 		if !ok {
 			d.lifetimes.remove(atSwept)
@@ -97,7 +100,7 @@ func (d *Draft) sweepRange(r keyRange, from string) (next string) {
 			item, _ = d.lifetimes.records().Child(key) // ending one record can change those that are linked to it
 		}
 		record := decodeLifetime(item)
-		switch d.cost.charge(checkCost + pathCost(record.path)); {
+		switch d.cost.charge(protocol.CheckCost + pathCost(record.path)); {
 		case !item.Exists():
 		case !d.alive(record):
 			d.lifetimes.end(record, ReasonKeeper)
@@ -117,7 +120,7 @@ func (l lifetimeIndex) convert(record lifetime) {
 		list = dueAt(record.due)
 	}
 	l.end(record, ReasonKeeper)
-	l.cost.charge(2*recordCost + pathCost(record.path))
+	l.cost.charge(2*protocol.RecordCost + pathCost(record.path))
 	record.key = orderedKey(record.path)
 	record.compact = record.ttl > 0 && record.compactable()
 	if l.store(record); record.ttl > 0 {
@@ -125,7 +128,7 @@ func (l lifetimeIndex) convert(record lifetime) {
 	}
 }
 
-// beginConversion replaces the sweep of the levels below orderedLevel with one that converts their records.
+// beginConversion replaces the sweep of the levels below OrderedLevel with one that converts their records.
 func (l lifetimeIndex) beginConversion() {
 	for _, name := range []string{indexSweep, indexSweepFrom, indexSweepAgain} {
 		l.remove(tree.Path{name})

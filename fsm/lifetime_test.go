@@ -1,21 +1,21 @@
 package fsm
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
-func (l *leaser) insert(key string, more ...Operation) {
+func (l *leaser) insert(key string, more ...protocol.Operation) {
 	l.t.Helper()
-	insert := Operation{Kind: OpInsert, Path: tree.Path{key}}
-	l.apply(l.command(append([]Operation{insert}, more...)...))
+	insert := protocol.Operation{Kind: protocol.OpInsert, Path: tree.Path{key}}
+	l.apply(l.command(append([]protocol.Operation{insert}, more...)...))
 }
 
 func (l *leaser) lives() int {
@@ -31,15 +31,15 @@ func TestCascadeStepsAreBounded(t *testing.T) {
 	for i := range items {
 		l.insert(fmt.Sprint(i))
 		if i > 0 {
-			l.apply(l.command(Operation{Kind: OpKeepWhile, Path: tree.Path{fmt.Sprint(i)}, Keeper: tree.Path{fmt.Sprint(i - 1)}}))
+			l.apply(l.command(protocol.Operation{Kind: protocol.OpKeepWhile, Path: tree.Path{fmt.Sprint(i)}, Keeper: tree.Path{fmt.Sprint(i - 1)}}))
 		}
 	}
-	l.apply(l.command(Operation{Kind: OpRemove, Path: tree.Path{"0"}}))
+	l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"0"}}))
 	for left := l.m.State().Tree.Root().Len(); left > 0; {
 		if wait, needed := l.m.State().NextTick(); !needed || wait != 0 {
 			t.Fatalf("%d items are left, and the next tick is needed in %d: %v", left, wait, needed)
 		}
-		l.apply(EncodeTick(1))
+		l.apply(protocol.EncodeTick(1))
 		now := l.m.State().Tree.Root().Len()
 		if now >= left || left-now > maxCascadeSteps {
 			t.Fatalf("one tick has gone from %d items to %d", left, now)
@@ -56,16 +56,16 @@ func TestSessionEndQueuesBehindABacklog(t *testing.T) {
 	l := newLeaser(t)
 	l.insert("keeper")
 	for i := range 2 * maxCascadeSteps {
-		l.insert(fmt.Sprint(i), Operation{Kind: OpKeepWhile, Keeper: tree.Path{"keeper"}})
+		l.insert(fmt.Sprint(i), protocol.Operation{Kind: protocol.OpKeepWhile, Keeper: tree.Path{"keeper"}})
 	}
-	l.insert("mine", Operation{Kind: OpEphemeral, Value: tree.IntValue(1000)})
-	l.apply(l.command(Operation{Kind: OpRemove, Path: tree.Path{"keeper"}}))
+	l.insert("mine", protocol.Operation{Kind: protocol.OpEphemeral, Value: tree.IntValue(1000)})
+	l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"keeper"}}))
 	before := l.m.State().Tree
-	l.apply(AppendCommand(nil, KindLeave, Header{Session: l.session}, nil))
+	l.apply(protocol.AppendCommand(nil, protocol.KindLeave, protocol.Header{Session: l.session}, nil))
 	if after := l.m.State().Tree; after.Revision() != before.Revision() {
 		t.Errorf("%d items are left of %d", after.Root().Len(), before.Root().Len())
 	}
-	l.apply(EncodeTick(1), EncodeTick(1), EncodeTick(1))
+	l.apply(protocol.EncodeTick(1), protocol.EncodeTick(1), protocol.EncodeTick(1))
 	if left := l.m.State().Tree.Root().Len(); left != 0 {
 		t.Errorf("%d items are left in the end", left)
 	}
@@ -78,19 +78,19 @@ func TestCascadeSkipsRecreatedItems(t *testing.T) {
 	var keys []string
 	for i := range maxCascadeSteps + 500 {
 		keys = append(keys, fmt.Sprint(i))
-		l.insert(keys[i], Operation{Kind: OpKeepWhile, Keeper: tree.Path{"keeper"}})
+		l.insert(keys[i], protocol.Operation{Kind: protocol.OpKeepWhile, Keeper: tree.Path{"keeper"}})
 	}
-	l.apply(l.command(Operation{Kind: OpRemove, Path: tree.Path{"keeper"}}))
+	l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"keeper"}}))
 	var again []string
 	for _, key := range keys {
 		if _, waits := l.m.State().Tree.Get(tree.Path{key}); waits {
 			again = append(again, key)
-			l.apply(l.command(Operation{Kind: OpRemove, Path: tree.Path{key}}))
-			l.insert(key, Operation{Kind: OpExpire, Value: tree.IntValue(MaxLease)})
+			l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{key}}))
+			l.insert(key, protocol.Operation{Kind: protocol.OpExpire, Value: tree.IntValue(MaxLease)})
 		}
 	}
 	for range 5 {
-		l.apply(EncodeTick(1))
+		l.apply(protocol.EncodeTick(1))
 	}
 	if left := l.m.State().Tree.Root().Len(); len(again) < 400 || left != len(again) {
 		t.Errorf("%d of %d items that came again are left", left, len(again))
@@ -101,28 +101,30 @@ func TestCascadeSkipsRecreatedItems(t *testing.T) {
 func TestItemDetachedDuringACascadeSurvives(t *testing.T) {
 	tier.Slow(t)
 	for name, free := range map[string]func(l *leaser, dependent tree.Path){
-		"persist": func(l *leaser, dependent tree.Path) { l.apply(l.command(Operation{Kind: OpPersist, Path: dependent})) },
+		"persist": func(l *leaser, dependent tree.Path) {
+			l.apply(l.command(protocol.Operation{Kind: protocol.OpPersist, Path: dependent}))
+		},
 		"next session": func(l *leaser, dependent tree.Path) {
 			l.session, l.sequence = opened(t, l.m, l.index), 0
-			l.apply(l.command(Operation{Kind: OpEphemeral, Path: dependent, Value: tree.IntValue(1000)}))
+			l.apply(l.command(protocol.Operation{Kind: protocol.OpEphemeral, Path: dependent, Value: tree.IntValue(1000)}))
 		},
 		"same session": func(l *leaser, dependent tree.Path) {
-			l.apply(l.command(Operation{Kind: OpEphemeral, Path: dependent, Value: tree.IntValue(1000)}))
+			l.apply(l.command(protocol.Operation{Kind: protocol.OpEphemeral, Path: dependent, Value: tree.IntValue(1000)}))
 		},
 	} {
 		l := newLeaser(t)
 		for i := range maxCascadeSteps + 500 {
 			l.insert(fmt.Sprint(i),
-				Operation{Kind: OpEphemeral, Value: tree.IntValue(1000)},
-				Operation{Kind: OpOnLeave, Leave: []Operation{{Kind: OpDelete, Path: tree.Path{"other"}}}})
+				protocol.Operation{Kind: protocol.OpEphemeral, Value: tree.IntValue(1000)},
+				protocol.Operation{Kind: protocol.OpOnLeave, Leave: []protocol.Operation{{Kind: protocol.OpDelete, Path: tree.Path{"other"}}}})
 		}
-		l.apply(AppendCommand(nil, KindLeave, Header{Session: l.session}, nil))
+		l.apply(protocol.AppendCommand(nil, protocol.KindLeave, protocol.Header{Session: l.session}, nil))
 		freed := l.m.State().Tree.Root().Len()
 		for key := range l.m.State().Tree.Root().Children() {
 			free(l, tree.Path{key})
 		}
 		for range 5 {
-			l.apply(EncodeTick(1))
+			l.apply(protocol.EncodeTick(1))
 		}
 		if left := l.m.State().Tree.Root().Len(); freed < 400 || left != freed {
 			t.Errorf("%s: of %d items %d are left", name, freed, left)
@@ -135,9 +137,9 @@ func TestItemDetachedAsItsOwnerIsRemovedSurvives(t *testing.T) {
 	l := newLeaser(t)
 	owner, dependent := tree.Path{"keeper"}, tree.Path{"kept"}
 	l.insert("keeper")
-	l.insert("kept", Operation{Kind: OpKeepWhile, Keeper: owner},
-		Operation{Kind: OpOnLeave, Leave: []Operation{{Kind: OpDelete, Path: owner}}})
-	l.apply(l.command(Operation{Kind: OpRemove, Path: owner}, Operation{Kind: OpPersist, Path: dependent}))
+	l.insert("kept", protocol.Operation{Kind: protocol.OpKeepWhile, Keeper: owner},
+		protocol.Operation{Kind: protocol.OpOnLeave, Leave: []protocol.Operation{{Kind: protocol.OpDelete, Path: owner}}})
+	l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: owner}, protocol.Operation{Kind: protocol.OpPersist, Path: dependent}))
 	if _, ok := l.m.State().Tree.Get(dependent); !ok {
 		t.Error("it is gone")
 	}
@@ -147,10 +149,10 @@ func TestItemDetachedAsItsOwnerIsRemovedSurvives(t *testing.T) {
 // is mutual.
 func TestRecreatedDependentIsRemovedWithItsOwner(t *testing.T) {
 	owner, dependent := tree.Path{"keeper"}, tree.Path{"kept"}
-	keep := Operation{Kind: OpKeepWhile, Path: dependent, Keeper: owner}
-	inTurn := Operation{Kind: OpKeepWhile, Path: owner, Keeper: dependent}
+	keep := protocol.Operation{Kind: protocol.OpKeepWhile, Path: dependent, Keeper: owner}
+	inTurn := protocol.Operation{Kind: protocol.OpKeepWhile, Path: owner, Keeper: dependent}
 	for _, test := range []struct {
-		first Operation
+		first protocol.Operation
 		again tree.Path
 	}{{keep, dependent}, {keep, owner}, {inTurn, dependent}, {inTurn, owner}} {
 		for times := range 3 {
@@ -158,15 +160,15 @@ func TestRecreatedDependentIsRemovedWithItsOwner(t *testing.T) {
 			l.insert("keeper")
 			l.insert("kept")
 			l.apply(l.command(test.first))
-			l.apply(l.command(Operation{Kind: OpRemove, Path: test.again}))
-			l.apply(l.command(Operation{Kind: OpSet, Path: dependent}, Operation{Kind: OpSet, Path: owner}))
+			l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: test.again}))
+			l.apply(l.command(protocol.Operation{Kind: protocol.OpSet, Path: dependent}, protocol.Operation{Kind: protocol.OpSet, Path: owner}))
 			for range 1 + times {
 				l.apply(l.command(keep))
 			}
 			if _, ok := l.m.State().Tree.Get(dependent); !ok {
 				t.Errorf("%v again: it is gone, and its keeper is there", test.again)
 			}
-			l.apply(l.command(Operation{Kind: OpRemove, Path: owner}))
+			l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: owner}))
 			if _, ok := l.m.State().Tree.Get(dependent); ok || l.lives() > 0 {
 				t.Errorf("%v again: it is there: %v; %d lives", test.again, ok, l.lives())
 			}
@@ -177,21 +179,21 @@ func TestRecreatedDependentIsRemovedWithItsOwner(t *testing.T) {
 // The old and the new item have the same creation revision.
 func TestItemRecreatedInOneTransactionInheritsNoLifetime(t *testing.T) {
 	owner, item, deep := tree.Path{"keeper"}, tree.Path{"item"}, tree.Path{"item", "deep"}
-	given := []Operation{
-		{Kind: OpInsert, Path: deep},
-		{Kind: OpExpire, Path: deep, Value: tree.IntValue(10)},
-		{Kind: OpKeepWhile, Path: item, Keeper: owner},
-		{Kind: OpOnLeave, Path: deep, Leave: []Operation{{Kind: OpSet, Path: tree.Path{"left"}}}},
+	given := []protocol.Operation{
+		{Kind: protocol.OpInsert, Path: deep},
+		{Kind: protocol.OpExpire, Path: deep, Value: tree.IntValue(10)},
+		{Kind: protocol.OpKeepWhile, Path: item, Keeper: owner},
+		{Kind: protocol.OpOnLeave, Path: deep, Leave: []protocol.Operation{{Kind: protocol.OpSet, Path: tree.Path{"left"}}}},
 	}
-	for _, kind := range []OperationKind{OpRemove, OpSet, OpReplace} {
+	for _, kind := range []protocol.OperationKind{protocol.OpRemove, protocol.OpSet, protocol.OpReplace} {
 		l := newLeaser(t)
 		l.insert("keeper")
-		l.apply(l.command(slices.Concat(given, []Operation{
-			{Kind: kind, Path: item}, {Kind: OpDelete, Path: item}, {Kind: OpInsert, Path: deep}})...))
+		l.apply(l.command(slices.Concat(given, []protocol.Operation{
+			{Kind: kind, Path: item}, {Kind: protocol.OpDelete, Path: item}, {Kind: protocol.OpInsert, Path: deep}})...))
 		if _, ok := l.m.State().Lease(deep); ok || l.lives() > 0 {
 			t.Errorf("after %v it has a lease: %v; %d lives", kind, ok, l.lives())
 		}
-		l.apply(l.command(Operation{Kind: OpRemove, Path: owner}))
+		l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: owner}))
 		if _, ok := l.m.State().Tree.Get(deep); !ok {
 			t.Errorf("after %v it has gone with the keeper of the one before", kind)
 		}
@@ -202,11 +204,11 @@ func TestItemRecreatedInOneTransactionInheritsNoLifetime(t *testing.T) {
 func TestItemRecreatedOnLeaveInheritsNoLifetime(t *testing.T) {
 	l := newLeaser(t)
 	owner, deep := tree.Path{"keeper"}, tree.Path{"item", "deep"}
-	l.insert("keeper", Operation{Kind: OpOnLeave, Leave: []Operation{{Kind: OpInsert, Path: deep}}},
-		Operation{Kind: OpInsert, Path: deep},
-		Operation{Kind: OpExpire, Value: tree.IntValue(10)},
-		Operation{Kind: OpKeepWhile, Path: tree.Path{"item"}, Keeper: owner},
-		Operation{Kind: OpRemove, Path: owner})
+	l.insert("keeper", protocol.Operation{Kind: protocol.OpOnLeave, Leave: []protocol.Operation{{Kind: protocol.OpInsert, Path: deep}}},
+		protocol.Operation{Kind: protocol.OpInsert, Path: deep},
+		protocol.Operation{Kind: protocol.OpExpire, Value: tree.IntValue(10)},
+		protocol.Operation{Kind: protocol.OpKeepWhile, Path: tree.Path{"item"}, Keeper: owner},
+		protocol.Operation{Kind: protocol.OpRemove, Path: owner})
 	if _, ok := l.m.State().Tree.Get(deep); !ok {
 		t.Fatal("it is not made")
 	}
@@ -219,18 +221,18 @@ func TestItemRecreatedOnLeaveInheritsNoLifetime(t *testing.T) {
 func TestOversizedOnLeaveOperationsAreRejected(t *testing.T) {
 	l := newLeaser(t)
 	l.insert("a")
-	half := Operation{Kind: OpSet, Path: tree.Path{"b"}, Value: tree.StringValue(strings.Repeat("x", MaxLeaveBytes/2-9))}
-	fits := Operation{Kind: OpOnLeave, Path: tree.Path{"a"}, Leave: []Operation{half, half}}
-	if n := len(appendOperations(nil, fits.Leave)); n != MaxLeaveBytes-1 {
+	half := protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"b"}, Value: tree.StringValue(strings.Repeat("x", MaxLeaveBytes/2-9))}
+	fits := protocol.Operation{Kind: protocol.OpOnLeave, Path: tree.Path{"a"}, Leave: []protocol.Operation{half, half}}
+	if n := len(protocol.AppendOperations(nil, fits.Leave)); n != MaxLeaveBytes-1 {
 		t.Fatalf("%d bytes", n)
 	}
 	l.apply(l.command(fits))
-	large := Transaction{Operations: []Operation{{Kind: OpOnLeave, Path: tree.Path{"a"}, Leave: []Operation{half, half, half}}}}
-	if _, err := EncodeBody(large); !errors.Is(err, tree.ErrTooLarge) {
+	large := protocol.Transaction{Operations: []protocol.Operation{{Kind: protocol.OpOnLeave, Path: tree.Path{"a"}, Leave: []protocol.Operation{half, half, half}}}}
+	if _, err := protocol.EncodeBody(large); !errors.Is(err, tree.ErrTooLarge) {
 		t.Errorf("encoded with error %v", err)
 	}
-	answers := applied(t, l.m, commandLog(l.index+1, transactionCommand(Header{l.session, 9, 9}, large)))
-	if answers[0].Code != CodeTooLarge {
+	answers := applied(t, l.m, commandLog(l.index+1, transactionCommand(protocol.Header{Session: l.session, Sequence: 9, Floor: 9}, large)))
+	if answers[0].Code != protocol.CodeTooLarge {
 		t.Errorf("answered %+v", answers[0])
 	}
 }
@@ -244,18 +246,18 @@ func TestWriteCostIsIndependentOfUnrelatedOwners(t *testing.T) {
 		for i := range owners {
 			key := fmt.Sprint(i)
 			l.apply(l.command(
-				Operation{Kind: OpInsert, Path: tree.Path{"keepers", key}},
-				Operation{Kind: OpInsert, Path: tree.Path{"kept", key}},
-				Operation{Kind: OpKeepWhile, Path: tree.Path{"kept", key}, Keeper: tree.Path{"keepers", key}}))
+				protocol.Operation{Kind: protocol.OpInsert, Path: tree.Path{"keepers", key}},
+				protocol.Operation{Kind: protocol.OpInsert, Path: tree.Path{"kept", key}},
+				protocol.Operation{Kind: protocol.OpKeepWhile, Path: tree.Path{"kept", key}, Keeper: tree.Path{"keepers", key}}))
 		}
 		draft := newDraft(l.m.State().Tree, l.m.State().Lives)
 		object := tree.ObjectValue(map[string]tree.Value{"0": tree.NullValue(), "other": tree.NullValue()})
-		write := []Operation{
-			{Kind: OpSet, Path: tree.Path{"keepers"}, Value: object},
-			{Kind: OpSet, Path: tree.Path{"beside"}},
-			{Kind: OpRemove, Path: tree.Path{"beside"}},
+		write := []protocol.Operation{
+			{Kind: protocol.OpSet, Path: tree.Path{"keepers"}, Value: object},
+			{Kind: protocol.OpSet, Path: tree.Path{"beside"}},
+			{Kind: protocol.OpRemove, Path: tree.Path{"beside"}},
 		}
-		return testing.AllocsPerRun(20, func() { draft.Apply(Transaction{Operations: write}) })
+		return testing.AllocsPerRun(20, func() { draft.Apply(protocol.Transaction{Operations: write}) })
 	}
 	if few, many := allocations(10), allocations(tier.Pick(1000, 5000)); many > few+20 {
 		t.Errorf("a write takes %v allocations with 10 keepers, and %v with many", few, many)
@@ -269,11 +271,11 @@ func TestObjectWithoutOwnersIsNotTraversed(t *testing.T) {
 		for i := range size {
 			members[fmt.Sprint(i)] = tree.NullValue()
 		}
-		write := Operation{Kind: OpSet, Path: tree.Path{"beside"}, Value: tree.ObjectValue(members)}
+		write := protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"beside"}, Value: tree.ObjectValue(members)}
 		l := newLeaser(t)
-		l.insert("keeper", Operation{Kind: OpOnLeave, Leave: []Operation{{Kind: OpDelete, Path: tree.Path{"a"}}}}, write)
+		l.insert("keeper", protocol.Operation{Kind: protocol.OpOnLeave, Leave: []protocol.Operation{{Kind: protocol.OpDelete, Path: tree.Path{"a"}}}}, write)
 		draft := newDraft(l.m.State().Tree, l.m.State().Lives)
-		return testing.AllocsPerRun(20, func() { draft.Apply(Transaction{Operations: []Operation{write}}) })
+		return testing.AllocsPerRun(20, func() { draft.Apply(protocol.Transaction{Operations: []protocol.Operation{write}}) })
 	}
 	if few, many := allocations(10), allocations(1000); many > few+50 {
 		t.Errorf("it takes %v allocations for 10 members, and %v for 1000", few, many)
@@ -284,19 +286,19 @@ func TestObjectWithoutOwnersIsNotTraversed(t *testing.T) {
 func TestOnLeaveOperationsCountAsCascadeSteps(t *testing.T) {
 	l := newLeaser(t)
 	l.insert("keeper")
-	count := Operation{Kind: OpAdd, Path: tree.Path{"n"}, Value: tree.IntValue(1)}
+	count := protocol.Operation{Kind: protocol.OpAdd, Path: tree.Path{"n"}, Value: tree.IntValue(1)}
 	const items = 50
 	for i := range items {
 		l.insert(fmt.Sprint(i),
-			Operation{Kind: OpKeepWhile, Keeper: tree.Path{"keeper"}},
-			Operation{Kind: OpOnLeave, Leave: slices.Repeat([]Operation{count}, MaxLeave)})
+			protocol.Operation{Kind: protocol.OpKeepWhile, Keeper: tree.Path{"keeper"}},
+			protocol.Operation{Kind: protocol.OpOnLeave, Leave: slices.Repeat([]protocol.Operation{count}, MaxLeave)})
 	}
 	made := func() int64 {
 		item, _ := l.m.State().Tree.Get(tree.Path{"n"})
 		return item.Value().Int()
 	}
-	l.apply(l.command(Operation{Kind: OpRemove, Path: tree.Path{"keeper"}}))
-	for before := int64(0); ; l.apply(EncodeTick(1)) {
+	l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"keeper"}}))
+	for before := int64(0); ; l.apply(protocol.EncodeTick(1)) {
 		now := made()
 		if now > before+maxCascadeSteps+MaxLeave {
 			t.Fatalf("one change has gone from %d to %d of them", before, now)
@@ -312,7 +314,7 @@ func TestRefreshCostIsIndependentOfItemCount(t *testing.T) {
 	allocations := func(items int) float64 {
 		l := newLeaser(t)
 		for i := range items {
-			l.insert(fmt.Sprint(i), Operation{Kind: OpEphemeral, Value: tree.IntValue(1000)})
+			l.insert(fmt.Sprint(i), protocol.Operation{Kind: protocol.OpEphemeral, Value: tree.IntValue(1000)})
 		}
 		draft := newDraft(l.m.State().Tree, l.m.State().Lives)
 		return testing.AllocsPerRun(20, func() { draft.refreshSession(l.session) })
@@ -325,7 +327,7 @@ func TestRefreshCostIsIndependentOfItemCount(t *testing.T) {
 // A write that changes nothing measures the overhead that every write pays.
 func TestWritesWithoutLifetimesHaveNoOverhead(t *testing.T) {
 	draft := NewDraft(tree.New())
-	write := Transaction{Operations: []Operation{{Kind: OpSet, Path: tree.Path{"a"}, Value: tree.IntValue(1)}}}
+	write := protocol.Transaction{Operations: []protocol.Operation{{Kind: protocol.OpSet, Path: tree.Path{"a"}, Value: tree.IntValue(1)}}}
 	draft.Apply(write)
 	if n := testing.AllocsPerRun(100, func() { draft.Apply(write) }); n > 0 {
 		t.Errorf("a write that changes nothing takes %v allocations", n)
@@ -341,9 +343,9 @@ func TestStaleDependentsAreCollected(t *testing.T) {
 	for i := range 10 * minSweepRecords {
 		key := fmt.Sprint(i)
 		l.insert(key,
-			Operation{Kind: OpKeepWhile, Keeper: tree.Path{"keeper"}},
-			Operation{Kind: OpEphemeral, Value: tree.IntValue(1000)})
-		l.apply(l.command(Operation{Kind: OpRemove, Path: tree.Path{key}}))
+			protocol.Operation{Kind: protocol.OpKeepWhile, Keeper: tree.Path{"keeper"}},
+			protocol.Operation{Kind: protocol.OpEphemeral, Value: tree.IntValue(1000)})
+		l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{key}}))
 		if peak = max(peak, l.m.State().Lives.Len()); peak > 12*minSweepRecords {
 			t.Fatalf("%d entries after %d items that are gone", peak, i)
 		}
@@ -354,25 +356,25 @@ func TestStaleDependentsAreCollected(t *testing.T) {
 func TestEmptyLifetimeRecordIsDeleted(t *testing.T) {
 	l := newLeaser(t)
 	a, b := tree.Path{"a"}, tree.Path{"b"}
-	onLeave := []Operation{{Kind: OpDelete, Path: b}}
-	for name, taken := range map[string][2]Operation{
-		"lease":     {{Kind: OpExpire, Path: b, Value: tree.IntValue(1)}, {Kind: OpPersist, Path: b}},
-		"keeper":    {{Kind: OpKeepWhile, Path: b, Keeper: a}, {Kind: OpPersist, Path: b}},
-		"session":   {{Kind: OpEphemeral, Path: b, Value: tree.IntValue(1)}, {Kind: OpPersist, Path: b}},
-		"on leave":  {{Kind: OpOnLeave, Path: b, Leave: onLeave}, {Kind: OpOnLeave, Path: b}},
-		"left":      {{Kind: OpOnLeave, Path: a, Leave: onLeave}, {Kind: OpRemove, Path: a}},
-		"no keeper": {{Kind: OpKeepWhile, Path: b, Keeper: a}, {Kind: OpRemove, Path: a}},
+	onLeave := []protocol.Operation{{Kind: protocol.OpDelete, Path: b}}
+	for name, taken := range map[string][2]protocol.Operation{
+		"lease":     {{Kind: protocol.OpExpire, Path: b, Value: tree.IntValue(1)}, {Kind: protocol.OpPersist, Path: b}},
+		"keeper":    {{Kind: protocol.OpKeepWhile, Path: b, Keeper: a}, {Kind: protocol.OpPersist, Path: b}},
+		"session":   {{Kind: protocol.OpEphemeral, Path: b, Value: tree.IntValue(1)}, {Kind: protocol.OpPersist, Path: b}},
+		"on leave":  {{Kind: protocol.OpOnLeave, Path: b, Leave: onLeave}, {Kind: protocol.OpOnLeave, Path: b}},
+		"left":      {{Kind: protocol.OpOnLeave, Path: a, Leave: onLeave}, {Kind: protocol.OpRemove, Path: a}},
+		"no keeper": {{Kind: protocol.OpKeepWhile, Path: b, Keeper: a}, {Kind: protocol.OpRemove, Path: a}},
 	} {
 		l.insert("a")
 		l.insert("b")
-		l.apply(l.command(taken[0], Operation{Kind: OpSet, Path: tree.Path{"c"}}))
+		l.apply(l.command(taken[0], protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"c"}}))
 		l.apply(l.command(taken[1]))
 		for _, list := range []string{indexRecords, indexBeneath, indexNew, indexEnded} {
 			if item, _ := l.m.State().Lives.Get(tree.Path{list}); item.Len() > 0 {
 				t.Errorf("%s: %q has %v", name, list, item.Value())
 			}
 		}
-		l.apply(l.command(Operation{Kind: OpDelete, Path: a}, Operation{Kind: OpDelete, Path: b}))
+		l.apply(l.command(protocol.Operation{Kind: protocol.OpDelete, Path: a}, protocol.Operation{Kind: protocol.OpDelete, Path: b}))
 	}
 }
 
@@ -380,22 +382,22 @@ func TestEmptyLifetimeRecordIsDeleted(t *testing.T) {
 func TestRejectedTransactionEndsNoLaterLease(t *testing.T) {
 	l := newLeaser(t)
 	a, lease := tree.Path{"a"}, tree.IntValue(MaxLease)
-	onLeave := []Operation{{Kind: OpInsert, Path: tree.Path{"b"}}, {Kind: OpExpire, Value: lease}, {Kind: OpRemove, Path: tree.Path{"none"}}}
-	l.insert("a", Operation{Kind: OpExpire, Value: lease})
-	l.insert("leaves", Operation{Kind: OpOnLeave, Leave: onLeave})
+	onLeave := []protocol.Operation{{Kind: protocol.OpInsert, Path: tree.Path{"b"}}, {Kind: protocol.OpExpire, Value: lease}, {Kind: protocol.OpRemove, Path: tree.Path{"none"}}}
+	l.insert("a", protocol.Operation{Kind: protocol.OpExpire, Value: lease})
+	l.insert("leaves", protocol.Operation{Kind: protocol.OpOnLeave, Leave: onLeave})
 	l.index++
 	answers := applied(t, l.m, commandLog(l.index,
-		l.command(Operation{Kind: OpRemove, Path: a}, Operation{Kind: OpInsert, Path: a}, Operation{Kind: OpExpire, Path: a, Value: lease}, Operation{Kind: OpRemove, Path: tree.Path{"none"}}),
-		l.command(Operation{Kind: OpSet, Path: a, Value: tree.IntValue(2)})))
-	if answers[0].Code != CodeNotFound || answers[1].Code != CodeOK {
+		l.command(protocol.Operation{Kind: protocol.OpRemove, Path: a}, protocol.Operation{Kind: protocol.OpInsert, Path: a}, protocol.Operation{Kind: protocol.OpExpire, Path: a, Value: lease}, protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"none"}}),
+		l.command(protocol.Operation{Kind: protocol.OpSet, Path: a, Value: tree.IntValue(2)})))
+	if answers[0].Code != protocol.CodeNotFound || answers[1].Code != protocol.CodeOK {
 		t.Fatalf("answered %+v", answers)
 	}
 	if _, ok := l.m.State().Lease(a); !ok {
 		t.Error("the item has lost its lease")
 	}
 	b := tree.Path{"b"}
-	l.apply(l.command(Operation{Kind: OpRemove, Path: tree.Path{"leaves"}}),
-		l.command(Operation{Kind: OpInsert, Path: b}, Operation{Kind: OpExpire, Value: lease}, Operation{Kind: OpSet, Path: b, Value: tree.IntValue(2)}))
+	l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"leaves"}}),
+		l.command(protocol.Operation{Kind: protocol.OpInsert, Path: b}, protocol.Operation{Kind: protocol.OpExpire, Value: lease}, protocol.Operation{Kind: protocol.OpSet, Path: b, Value: tree.IntValue(2)}))
 	if _, ok := l.m.State().Lease(b); !ok {
 		t.Error("what comes where an operation for leaving was refused has no lease")
 	}
@@ -406,12 +408,12 @@ func TestSessionWithoutItemsLosesItsLease(t *testing.T) {
 	l := newLeaser(t)
 	const items = 3 * maxStaleChecks
 	for i := range items {
-		l.insert(fmt.Sprint(i), Operation{Kind: OpEphemeral, Value: tree.IntValue(1000)})
+		l.insert(fmt.Sprint(i), protocol.Operation{Kind: protocol.OpEphemeral, Value: tree.IntValue(1000)})
 	}
 	for i := range items {
-		l.apply(l.command(Operation{Kind: OpRemove, Path: tree.Path{fmt.Sprint(i)}}))
+		l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{fmt.Sprint(i)}}))
 	}
-	refresh := AppendCommand(nil, KindRefresh, Header{Session: l.session}, nil)
+	refresh := protocol.AppendCommand(nil, protocol.KindRefresh, protocol.Header{Session: l.session}, nil)
 	refreshes := 0
 	for ; l.lives() > 0; refreshes++ {
 		l.index++
@@ -425,14 +427,14 @@ func TestSessionWithoutItemsLosesItsLease(t *testing.T) {
 // A refresh counts as activity, so the session does not expire.
 func TestRefreshedSessionDoesNotExpire(t *testing.T) {
 	l := newLeaser(t)
-	l.insert("a", Operation{Kind: OpEphemeral, Value: tree.IntValue(SessionTTL)})
-	refresh := AppendCommand(nil, KindRefresh, Header{Session: l.session}, nil)
+	l.insert("a", protocol.Operation{Kind: protocol.OpEphemeral, Value: tree.IntValue(protocol.SessionTTL)})
+	refresh := protocol.AppendCommand(nil, protocol.KindRefresh, protocol.Header{Session: l.session}, nil)
 	for range 6 {
-		l.apply(EncodeTick(SessionTTL / 2))
+		l.apply(protocol.EncodeTick(protocol.SessionTTL / 2))
 		l.apply(refresh)
 	}
 	l.insert("b")
-	for range MaxSessions + 1 {
+	for range protocol.MaxSessions + 1 {
 		l.apply(openCommand(), refresh)
 	}
 	l.insert("c")
@@ -440,20 +442,20 @@ func TestRefreshedSessionDoesNotExpire(t *testing.T) {
 
 // Keys that on-leave operations generate are numbered from the start of their own change.
 func TestOnLeaveKeysDoNotDependOnBatching(t *testing.T) {
-	onLeave := []Operation{{Kind: OpCreate, Path: tree.Path{"left"}}}
+	onLeave := []protocol.Operation{{Kind: protocol.OpCreate, Path: tree.Path{"left"}}}
 	logs := func(l *leaser) (commands [][]byte) {
-		create := Operation{Kind: OpCreate, Path: tree.Path{"made"}}
+		create := protocol.Operation{Kind: protocol.OpCreate, Path: tree.Path{"made"}}
 		for _, key := range []string{"a", "b", "c"} {
 			path := tree.Path{key}
-			commands = append(commands, l.command(Operation{Kind: OpInsert, Path: path}, Operation{Kind: OpOnLeave, Leave: onLeave}))
+			commands = append(commands, l.command(protocol.Operation{Kind: protocol.OpInsert, Path: path}, protocol.Operation{Kind: protocol.OpOnLeave, Leave: onLeave}))
 		}
 		return append(commands,
-			l.command(Operation{Kind: OpExpire, Path: tree.Path{"a"}, Value: tree.IntValue(1)}),
-			l.command(Operation{Kind: OpEphemeral, Path: tree.Path{"b"}, Value: tree.IntValue(10)}),
-			EncodeTick(0), EncodeTick(0),
-			l.command(create, create), EncodeTick(2),
-			l.command(create, create, create), AppendCommand(nil, KindLeave, Header{Session: l.session}, nil),
-			l.command(create, Operation{Kind: OpRemove, Path: tree.Path{"c"}}))
+			l.command(protocol.Operation{Kind: protocol.OpExpire, Path: tree.Path{"a"}, Value: tree.IntValue(1)}),
+			l.command(protocol.Operation{Kind: protocol.OpEphemeral, Path: tree.Path{"b"}, Value: tree.IntValue(10)}),
+			protocol.EncodeTick(0), protocol.EncodeTick(0),
+			l.command(create, create), protocol.EncodeTick(2),
+			l.command(create, create, create), protocol.AppendCommand(nil, protocol.KindLeave, protocol.Header{Session: l.session}, nil),
+			l.command(create, protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"c"}}))
 	}
 	together, apart := newLeaser(t), newLeaser(t)
 	together.apply(logs(together)...)
@@ -462,24 +464,5 @@ func TestOnLeaveKeysDoNotDependOnBatching(t *testing.T) {
 	}
 	if a, b := together.m.State().Tree, apart.m.State().Tree; a.Digest() != b.Digest() || a.Len() < 9 {
 		t.Errorf("in one batch %v, in many %v", a.Root().Value(), b.Root().Value())
-	}
-}
-
-// Decoding nested on-leave operations recursively could overflow the stack.
-func TestNestedOnLeaveOperationsAreNotDecoded(t *testing.T) {
-	deep := []Operation{{Kind: OpDelete, Path: tree.Path{"a"}}}
-	for range 3 {
-		deep = []Operation{{Kind: OpOnLeave, Path: tree.Path{"a"}, Leave: deep}}
-	}
-	if _, err := EncodeBody(Transaction{Operations: deep}); err == nil {
-		t.Error("they are encoded")
-	}
-	if _, err := DecodeCommand(applyCommand(Header{1, 1, 1}, nil, deep)); err == nil {
-		t.Error("they are decoded")
-	}
-	many := bytes.Repeat([]byte{byte(OpOnLeave), 1, 1, 'a', 1}, MaxCommandBytes/8)
-	body := slices.Concat([]byte{0, 1}, many, []byte{0})
-	if _, err := DecodeCommand(AppendCommand(nil, KindApply, Header{1, 1, 1}, body)); err == nil {
-		t.Error("a million of them are decoded")
 	}
 }

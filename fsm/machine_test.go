@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -47,11 +48,11 @@ func TestMachineCountsTheBytesOfEntries(t *testing.T) {
 func TestApplyResponseIdentifiesTheEntry(t *testing.T) {
 	m := New(nil)
 	id := opened(t, m, 1)
-	got := m.Apply(&raft.Log{Index: 7, Term: 3, Data: EncodeEntry([][]byte{
-		applyCommand(Header{id, 1, 1}, nil, []Operation{set(t, "a", `1`)}),
-		applyCommand(Header{id, 2, 1}, nil, []Operation{{Kind: OpInsert, Path: tree.Path{"a"}}}),
+	got := m.Apply(&raft.Log{Index: 7, Term: 3, Data: protocol.EncodeEntry([][]byte{
+		applyCommand(protocol.Header{Session: id, Sequence: 1, Floor: 1}, nil, []protocol.Operation{set(t, "a", `1`)}),
+		applyCommand(protocol.Header{Session: id, Sequence: 2, Floor: 1}, nil, []protocol.Operation{{Kind: protocol.OpInsert, Path: tree.Path{"a"}}}),
 	})})
-	want := Applied{Index: 7, Term: 3, Answers: []Answer{{Revision: 1}, {Code: CodeExists, Revision: 1, At: 1}}}
+	want := Applied{Index: 7, Term: 3, Answers: []protocol.Answer{{Revision: 1}, {Code: protocol.CodeExists, Revision: 1, At: 1}}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -65,15 +66,15 @@ func TestValueTooDeepForItsPathIsRejected(t *testing.T) {
 	for i := range deep {
 		deep[i] = "d"
 	}
-	operations := []Operation{
+	operations := []protocol.Operation{
 		set(t, "a", `1`),
-		{Kind: OpSet, Path: deep, Value: parseValue(t, `{"x":{"y":1}}`)},
+		{Kind: protocol.OpSet, Path: deep, Value: parseValue(t, `{"x":{"y":1}}`)},
 	}
-	if _, err := EncodeBody(Transaction{Operations: operations}); !errors.Is(err, tree.ErrTooLarge) {
+	if _, err := protocol.EncodeBody(protocol.Transaction{Operations: operations}); !errors.Is(err, tree.ErrTooLarge) {
 		t.Errorf("encoding it: %v, want ErrTooLarge", err)
 	}
-	got := applied(t, m, commandLog(2, applyCommand(Header{id, 1, 1}, nil, operations)))[0]
-	if want := (Answer{Code: CodeTooLarge}); !reflect.DeepEqual(got, want) || m.State().Tree.Len() != 0 {
+	got := applied(t, m, commandLog(2, applyCommand(protocol.Header{Session: id, Sequence: 1, Floor: 1}, nil, operations)))[0]
+	if want := (protocol.Answer{Code: protocol.CodeTooLarge}); !reflect.DeepEqual(got, want) || m.State().Tree.Len() != 0 {
 		t.Errorf("got %+v with %d items, want %+v with none", got, m.State().Tree.Len(), want)
 	}
 }
@@ -122,12 +123,12 @@ func TestPanicStopsTheMachineBeforeItsBatch(t *testing.T) {
 	reported := m.State()
 	reported.Changes = []Change{{Revision: 1, Reasons: Reasons(0).With(ReasonLease)}}
 	m.store(reported)
-	for other := range uint64(MaxSessions - 1) {
+	for other := range uint64(protocol.MaxSessions - 1) {
 		m.sessions.sessions[id+1+other] = nil
 	}
 	before := m.State()
 	responses := m.ApplyBatch([]*raft.Log{
-		commandLog(2, applyCommand(Header{id, 1, 1}, nil, []Operation{set(t, "a", `1`)})),
+		commandLog(2, applyCommand(protocol.Header{Session: id, Sequence: 1, Floor: 1}, nil, []protocol.Operation{set(t, "a", `1`)})),
 		commandLog(3, openCommand()),
 	})
 	state := m.State()

@@ -4,11 +4,12 @@ import (
 	"slices"
 	"strconv"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // MemoryDelta estimates how much a transaction adds to [State.Memory], in bytes. Unlike
-// [Growth], it takes into account what the state already contains.
+// [protocol.Growth], it takes into account what the state already contains.
 //
 // Other commands may be applied between the estimate and the transaction, so there are three bounds,
 // with Alone <= Net <= Gross. A lower one takes more credit for what the state contains, and holds
@@ -34,12 +35,14 @@ type MemoryDelta struct {
 
 // MemoryDelta estimates the effect of t on s without applying it, in time proportional to
 // the size of t. It assumes the worse of the two branches.
-func (s State) MemoryDelta(t Transaction) MemoryDelta { return ownModel.Delta(s, t) }
+func (s State) MemoryDelta(t protocol.Transaction) MemoryDelta {
+	return s.memoryDeltaUnder(protocol.OwnModel, t)
+}
 
-func (s State) branchGrowth(model MemoryModel, operations []Operation) MemoryDelta {
+func (s State) branchGrowth(model protocol.MemoryModel, operations []protocol.Operation) MemoryDelta {
 	operations = s.inSteps(operations)
 	first := growthPass{state: s, release: model, root: s.Tree.Root()}
-	first.writes = slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind.grows() })
+	first.writes = slices.ContainsFunc(operations, func(o protocol.Operation) bool { return o.Kind.Grows() })
 	gross, net := first.add(operations)
 	freed := outermost(first.freed)
 	written := gross - first.maxUnpacking
@@ -55,22 +58,22 @@ func (s State) branchGrowth(model MemoryModel, operations []Operation) MemoryDel
 	if g.Alone > first.rules && s.addsNothing(model, operations) {
 		g.Alone = first.rules
 	}
-	if model > narrowModel {
+	if model > protocol.NarrowModel {
 		g.Alone = min(first.lowerCountGrowth(operations, g.Alone), net)
 	}
 	return g
 }
 
 // lowerCountGrowth returns MemoryDelta.Alone, given that bound for the count with wide records. The state has the lower
-// of that count and the one under narrowModel (see MemoryModel.items), so a write that fits under narrowModel still fits.
-func (p *growthPass) lowerCountGrowth(operations []Operation, wide int64) int64 {
+// of that count and the one under NarrowModel (see MemoryModel.items), so a write that fits under NarrowModel still fits.
+func (p *growthPass) lowerCountGrowth(operations []protocol.Operation, wide int64) int64 {
 	saved := p.root.NarrowMemory() - p.root.Memory()
-	lead := saved - p.state.implied.onLeave.wide
-	registers := slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind == OpOnLeave })
+	lead := saved - p.state.implied.onLeave.Wide
+	registers := slices.ContainsFunc(operations, func(o protocol.Operation) bool { return o.Kind == protocol.OpOnLeave })
 	if wide <= lead || saved == 0 && lead == 0 && !p.creditsAlone && !registers {
 		return wide // another pass would not find less
 	}
-	narrow := p.state.branchGrowth(narrowModel, operations).Alone
+	narrow := p.state.branchGrowth(protocol.NarrowModel, operations).Alone
 	return min(wide, lead+narrow) - min(0, lead)
 }
 
@@ -90,7 +93,7 @@ func outermost(paths []tree.Path) []tree.Path {
 type growthPass struct {
 	state State
 	// release measures what unpacking adds.
-	release MemoryModel
+	release protocol.MemoryModel
 	// root is the tree whose items are credited.
 	root tree.Item
 	// exclusive is set in the pass that computes MemoryDelta.Alone.
@@ -101,12 +104,12 @@ type growthPass struct {
 	shifts bool
 	// model measures new values. It is 0, which packs nothing, unless the pass is exclusive and no write of
 	// the branch changes what another one stores.
-	model MemoryModel
+	model protocol.MemoryModel
 
 	// freed lists the paths of the items that the branch removes or replaces, and shifted those of
 	// the arrays from which it removes elements.
 	freed, shifted []tree.Path
-	// stored lists the paths of the operations that store a value, and maxUnpacking is the sum of its
+	// stored lists the paths of the operations that store a value, and MaxUnpacking is the sum of its
 	// namesake over them.
 	stored       []tree.Path
 	maxUnpacking int64
@@ -120,7 +123,7 @@ type growthPass struct {
 
 // alone returns MemoryDelta.Alone. It repeats the pass on a tree without the freed items, so that no
 // item is credited both as freed and as overwritten.
-func (p *growthPass) alone(model MemoryModel, operations []Operation, freed []tree.Path) int64 {
+func (p *growthPass) alone(model protocol.MemoryModel, operations []protocol.Operation, freed []tree.Path) int64 {
 	edit := p.state.Tree.Edit()
 	// A shifted array is hidden without credit: its paths no longer tell what will be overwritten.
 	for _, path := range p.shifted {
@@ -130,8 +133,8 @@ func (p *growthPass) alone(model MemoryModel, operations []Operation, freed []tr
 	for _, path := range freed {
 		item, _ := edit.Get(path)
 		// Packing that the deletion of a shifted array has brought about only lowers the credit.
-		credit += model.item(item)
-		if parent, _ := p.state.Tree.Get(path[:len(path)-1]); item.Exists() && model.packs() && model.packingSaves(parent) > 0 {
+		credit += itemMemory(model, item)
+		if parent, _ := p.state.Tree.Get(path[:len(path)-1]); item.Exists() && model.Packs() && packingSaves(model, parent) > 0 {
 			credit -= tree.EstimateMemory(1, 0) // a packed item has no record of its own
 		}
 		_ = edit.Delete(path)
@@ -146,31 +149,31 @@ func (p *growthPass) alone(model MemoryModel, operations []Operation, freed []tr
 }
 
 // add returns the gross and net growth of operations.
-func (p *growthPass) add(operations []Operation) (gross, net int64) {
+func (p *growthPass) add(operations []protocol.Operation) (gross, net int64) {
 	var written tree.Path
 	generated := false // written ends in a key that the branch generates
 	for _, o := range operations {
 		switch {
 		case o.OfWritten():
 			o.Path = written
-		case o.Kind == OpCreate:
-			written, generated = o.valuePath(), true
-		case o.Kind != OpDeclare:
+		case o.Kind == protocol.OpCreate:
+			written, generated = o.ValuePath(), true
+		case o.Kind != protocol.OpDeclare:
 			written, generated = o.Path, false
 		}
-		full := price(o.Kind, p.release.sizeOf(o))
+		full := protocol.Price(o.Kind, p.release.SizeOf(o))
 		gross += full
 		switch {
-		case o.Kind == OpRemove || o.Kind == OpDelete:
+		case o.Kind == protocol.OpRemove || o.Kind == protocol.OpDelete:
 			p.freed = append(p.freed, o.Path)
-		case o.Kind == OpRemoveAt || o.Kind == OpDifference:
+		case o.Kind == protocol.OpRemoveAt || o.Kind == protocol.OpDifference:
 			p.shifted = append(p.shifted, o.Path)
-		case o.Kind.grows():
-			most := p.release.maxUnpacking(o.Kind, o.Value.Size().Parents)
+		case o.Kind.Grows():
+			most := p.release.MaxUnpacking(o.Kind, o.Value.Size().Parents)
 			gross, net = gross+most, net+min(p.write(o), full)+p.unpackingOnce(o, len(operations) > 1)
 			p.stored, p.maxUnpacking = append(p.stored, o.Path), p.maxUnpacking+most
 		case full > 0:
-			if generated && o.Kind != OpDeclare {
+			if generated && o.Kind != protocol.OpDeclare {
 				p.rules += full
 			} else {
 				p.rules += min(p.missing(o, full), full)
@@ -181,8 +184,8 @@ func (p *growthPass) add(operations []Operation) (gross, net int64) {
 }
 
 // write returns the net growth of an operation that stores its value.
-func (p *growthPass) write(o Operation) (net int64) {
-	path := o.valuePath()
+func (p *growthPass) write(o protocol.Operation) (net int64) {
+	path := o.ValuePath()
 	item, key := p.root, ""
 	for i := range path {
 		if i > 0 && !item.Exists() {
@@ -192,18 +195,18 @@ func (p *growthPass) write(o Operation) (net int64) {
 		item = p.child(item, key)
 	}
 	switch o.Kind {
-	case OpAppend, OpCreate:
-		return net + p.model.value(key, o.Value)
-	case OpInsert:
+	case protocol.OpAppend, protocol.OpCreate:
+		return net + valueMemory(p.model, key, o.Value)
+	case protocol.OpInsert:
 		return net + p.replaceGrowth(item, key, o.Value)
-	case OpUnion:
-		return net + o.Value.UnpackedMemoryAt(key) + tree.EstimateMemory(0, maxIndexBytes*o.Value.Len())
-	case OpAdd, OpMin, OpMax:
+	case protocol.OpUnion:
+		return net + o.Value.UnpackedMemoryAt(key) + tree.EstimateMemory(0, protocol.MaxIndexBytes*o.Value.Len())
+	case protocol.OpAdd, protocol.OpMin, protocol.OpMax:
 		if !item.IsLeaf() {
 			net += o.Value.UnpackedMemoryAt(key)
 		}
 		return net
-	case OpReplace, OpPut:
+	case protocol.OpReplace, protocol.OpPut:
 		p.freed = append(p.freed, path)
 		return net + p.replaceGrowth(item, key, o.Value)
 	}
@@ -245,7 +248,7 @@ func (p *growthPass) merge(path tree.Path, item tree.Item, key string, v tree.Va
 func (p *growthPass) replaceGrowth(item tree.Item, key string, v tree.Value) (net int64) {
 	switch {
 	case !item.Exists():
-		return p.model.value(key, v)
+		return valueMemory(p.model, key, v)
 	case item.IsLeaf() && v.Kind() < tree.Array:
 		return max(v.MemoryAt(key)-item.Memory(), 0)
 	case v.Kind() == tree.Object:
@@ -278,10 +281,10 @@ func (m *missingParts) add(memory int64, present bool) {
 // true, it also adds the record's entries in the "beneath" index.
 func (m *missingParts) record(s State, path tree.Path, cascade bool) tree.Item {
 	record := s.recordAt(path)
-	size := sizeOfPath(path)
-	m.add(size.record(), record.Len() > 0) // expanding a compact record adds no more than a new one
+	size := protocol.SizeOfPath(path)
+	m.add(size.Record(), record.Len() > 0) // expanding a compact record adds no more than a new one
 	if cascade {
-		m.add(size.cascade(), has(record, fieldDependents) || has(record, fieldOnLeave))
+		m.add(size.Cascade(), has(record, fieldDependents) || has(record, fieldOnLeave))
 	}
 	return record
 }
@@ -293,44 +296,44 @@ func has(item tree.Item, key string) bool {
 
 // missing returns the net growth of an operation on lifetimes or settings: the part of its price that the
 // state lacks. Renewing or repeating an existing rule adds nothing.
-func (p *growthPass) missing(o Operation, price int64) int64 {
+func (p *growthPass) missing(o protocol.Operation, price int64) int64 {
 	var m missingParts
 	s := p.state
 	switch o.Kind {
-	case OpExpire:
+	case protocol.OpExpire:
 		if record := s.recordAt(o.Path); record.Exists() {
-			m.add(leaseMemory, hasLease(record))
+			m.add(protocol.LeaseMemory, hasLease(record))
 		} else {
-			m.add(sizeOfPath(o.Path).leased(s.Level), false)
+			m.add(protocol.SizeOfPath(o.Path).Leased(s.Level), false)
 		}
-	case OpEphemeral:
+	case protocol.OpEphemeral:
 		owners, _ := m.record(s, o.Path, false).Child(fieldOwners)
-		m.add(sessionOwnerMemory+sizeOfPath(o.Path).longKey(), owners.Position(sessionPrefix) < owners.Len()) // session keys sort after all item keys
-	case OpKeepWhile:
+		m.add(protocol.SessionOwnerMemory+protocol.SizeOfPath(o.Path).LongKey(), owners.Position(sessionPrefix) < owners.Len()) // session keys sort after all item keys
+	case protocol.OpKeepWhile:
 		dependent, owner := m.record(s, o.Path, false), m.record(s, o.Keeper, true)
 		owners, _ := dependent.Child(fieldOwners)
 		dependents, _ := owner.Child(fieldDependents)
-		m.add(sizeOfPath(o.Path).link(sizeOfPath(o.Keeper)), has(owners, owner.Key()) && has(dependents, dependent.Key()))
-	case OpDeleteWhenEmpty:
-		for n := len(o.Path); n > 0 && n >= len(o.Path)-maxMarkedParents; n-- {
+		m.add(protocol.SizeOfPath(o.Path).Link(protocol.SizeOfPath(o.Keeper)), has(owners, owner.Key()) && has(dependents, dependent.Key()))
+	case protocol.OpDeleteWhenEmpty:
+		for n := len(o.Path); n > 0 && n >= len(o.Path)-protocol.MaxMarkedParents; n-- {
 			// A parent is marked only if the same change creates it, possibly after removing it.
 			if _, exists := s.Tree.Get(o.Path[:n]); n == len(o.Path) || !exists || len(p.freed)+len(p.shifted) > 0 {
 				record := m.record(s, o.Path[:n], false)
-				m.add(fieldMemory, has(record, fieldEmpty))
+				m.add(protocol.FieldMemory, has(record, fieldEmpty))
 			}
 		}
-	case OpOnLeave:
-		record, added := m.record(s, o.Path, true), p.release.sizeOf(o).onLeave
+	case protocol.OpOnLeave:
+		record, added := m.record(s, o.Path, true), p.release.SizeOf(o).OnLeave
 		m.add(added-min(added, p.replacedOnLeave(record)), false)
-	case OpQuota:
-		quota, exists := s.Settings.Get(quotaKey(o.Path, o.wildcards()))
+	case protocol.OpQuota:
+		quota, exists := s.Settings.Get(quotaKey(o.Path, o.Wildcards()))
 		limits, _ := quota.Child(quotaLimits)
-		m.add(sizeOfPath(o.Path).quota(), exists)
-		m.add(int64(o.Value.Len())*fieldMemory, limits.Len() >= o.Value.Len())
-	case OpHoldHistory:
+		m.add(protocol.SizeOfPath(o.Path).Quota(), exists)
+		m.add(int64(o.Value.Len())*protocol.FieldMemory, limits.Len() >= o.Value.Len())
+	case protocol.OpHoldHistory:
 		_, exists := s.Settings.Get(tree.Path{settingCursors, itemKey(o.Path)})
 		m.add(price, exists)
-	case OpDeclare:
+	case protocol.OpDeclare:
 		declare, _ := o.Declare()
 		m.add(price, s.declarations().has(declare.Declaration))
 	default:
@@ -349,5 +352,5 @@ func (p *growthPass) replacedOnLeave(record tree.Item) int64 {
 	if p.creditsAlone = true; !p.exclusive {
 		return 0
 	}
-	return p.release.registered(replaced.Value().Bytes())
+	return p.release.Registered(replaced.Value().Bytes())
 }

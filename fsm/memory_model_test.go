@@ -3,6 +3,7 @@ package fsm
 import (
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -10,8 +11,8 @@ import (
 func TestNarrowModelMatchesItsRelease(t *testing.T) {
 	for fields, want := range map[int]int64{8: 8220, 24: 14172, 40: 24138} {
 		d := newDriver(t, 6)
-		d.must(write(OpSet, counters(fields), "users", "x"), onLeave(tree.Path{"users", "x"}, write(OpSet, counters(fields), "y")))
-		if got := MemoryModel(6).State(d.State()); got != want {
+		d.must(write(protocol.OpSet, counters(fields), "users", "x"), onLeave(tree.Path{"users", "x"}, write(protocol.OpSet, counters(fields), "y")))
+		if got := d.State().MemoryUnder(protocol.MemoryModel(6)); got != want {
 			t.Errorf("%d fields: counted %d bytes, want %d", fields, got, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -41,22 +42,22 @@ func (w memoryWorkload) value(depth int) tree.Value {
 	return tree.ObjectValue(map[string]tree.Value{w.key(): w.value(depth - 1), w.key(): w.value(depth - 1)})
 }
 
-func (w memoryWorkload) operation(nested bool) Operation {
+func (w memoryWorkload) operation(nested bool) protocol.Operation {
 	for {
-		o := Operation{Kind: OpSet + OperationKind(w.IntN(int(OpHoldHistory))), Path: w.path(), Value: w.value(2)}
-		if o.Kind == OpSettings || nested && !o.Kind.allowedOnLeave() {
+		o := protocol.Operation{Kind: protocol.OpSet + protocol.OperationKind(w.IntN(int(protocol.OpHoldHistory))), Path: w.path(), Value: w.value(2)}
+		if o.Kind == protocol.OpSettings || nested && !o.Kind.AllowedOnLeave() {
 			continue
 		}
 		switch o.Kind {
-		case OpExpire, OpEphemeral:
+		case protocol.OpExpire, protocol.OpEphemeral:
 			o.Value = tree.IntValue(1 + w.Int64N(100))
-		case OpRemoveAt:
+		case protocol.OpRemoveAt:
 			o.Value = tree.IntValue(w.Int64N(2))
-		case OpQuota:
+		case protocol.OpQuota:
 			o.Value = Quota{Items: w.Uint64N(2) << 30, Bytes: w.Uint64N(2) << 30}.Value()
-		case OpKeepWhile:
+		case protocol.OpKeepWhile:
 			o.Keeper = w.path()[:1]
-		case OpOnLeave:
+		case protocol.OpOnLeave:
 			o.Leave = w.operations(true)
 		}
 		if o.Validate() == nil {
@@ -65,20 +66,20 @@ func (w memoryWorkload) operation(nested bool) Operation {
 	}
 }
 
-func (w memoryWorkload) operations(nested bool) []Operation {
-	operations := series(1+w.IntN(3), func(int) Operation { return w.operation(nested) })
+func (w memoryWorkload) operations(nested bool) []protocol.Operation {
+	operations := series(1+w.IntN(3), func(int) protocol.Operation { return w.operation(nested) })
 	for i := 1; i < len(operations); i++ {
-		if o := &operations[i]; operationKinds[o.Kind].lifetime && w.IntN(3) > 0 {
+		if o := &operations[i]; o.Kind.SetsLifetime() && w.IntN(3) > 0 {
 			o.Path = nil
 		}
 	}
 	return operations
 }
 
-func (w memoryWorkload) transaction() Transaction {
-	t := Transaction{Operations: w.operations(false)}
+func (w memoryWorkload) transaction() protocol.Transaction {
+	t := protocol.Transaction{Operations: w.operations(false)}
 	if w.IntN(4) == 0 {
-		t.Conditions, t.Else, t.HasElse = []Condition{{Kind: CondMissing, Path: w.path()}}, w.operations(false), true
+		t.Conditions, t.Else, t.HasElse = []protocol.Condition{{Kind: protocol.CondMissing, Path: w.path()}}, w.operations(false), true
 	}
 	return t
 }
@@ -91,7 +92,7 @@ func uncharged(s State) int64 {
 			keys++
 		}
 	}
-	return int64(keys) * fieldMemory
+	return int64(keys) * protocol.FieldMemory
 }
 
 // Transactions are estimated in groups against one state, as those in flight are, and then applied in
@@ -99,41 +100,41 @@ func uncharged(s State) int64 {
 // among the memory models and the layouts of lifetimes.
 func TestAdmissionNeverChargesLessThanTheGrowth(t *testing.T) {
 	const rounding = 32
-	succeeded := map[OperationKind]bool{}
+	succeeded := map[protocol.OperationKind]bool{}
 	for seed := range uint64(tier.Pick(6, 200)) {
-		w, d := memoryWorkload{rand.New(rand.NewPCG(seed, 1))}, newDriver(t, []Level{3, 4, MinLevel, KnownLevel}[seed%4])
-		model := []MemoryModel{ownModel, 0, narrowModel}[seed%3]
-		apply := func(command []byte) (Answer, int64) {
+		w, d := memoryWorkload{rand.New(rand.NewPCG(seed, 1))}, newDriver(t, []protocol.Level{3, 4, protocol.MinLevel, protocol.KnownLevel}[seed%4])
+		model := []protocol.MemoryModel{protocol.OwnModel, 0, protocol.NarrowModel}[seed%3]
+		apply := func(command []byte) (protocol.Answer, int64) {
 			before := d.State()
 			d.index++
 			answer := applied(t, d.Machine, commandLog(d.index, command))[0]
-			return answer, model.State(d.State()) - model.State(before) - (uncharged(d.State()) - uncharged(before))
+			return answer, d.State().MemoryUnder(model) - before.MemoryUnder(model) - (uncharged(d.State()) - uncharged(before))
 		}
 		for round := range 400 {
-			group := series(1+w.IntN(3), func(int) Transaction { return w.transaction() })
-			deltas := series(len(group), func(i int) MemoryDelta { return model.Delta(d.State(), group[i]) })
+			group := series(1+w.IntN(3), func(int) protocol.Transaction { return w.transaction() })
+			deltas := series(len(group), func(i int) MemoryDelta { return d.State().memoryDeltaUnder(model, group[i]) })
 			net, total := int64(0), int64(0)
 			for n, i := range w.Perm(len(group)) {
 				g, command := deltas[i], d.encode(group[i])
 				answer, grown := apply(command)
 				net, total = net+g.Net+rounding, total+grown
-				bound := CommandGrowth(command)
+				bound := protocol.CommandGrowth(command)
 				if g.Alone > g.Net || g.Net > g.Gross || grown > g.Gross+rounding || total > net || n == 0 && grown > g.Alone+rounding ||
 					grown > int64(bound.Values+bound.Lifetimes+bound.Unpacking) || g.Gross-g.Unpacking > int64(bound.Values+bound.Lifetimes) {
 					t.Fatalf("seed %d, round %d: transaction %d added %d bytes, and the group %d; estimated %+v, %+v and %d for the group\n%.3000v",
 						seed, round, n, grown, total, g, bound, net, strings.ReplaceAll(fmt.Sprint(group[i]), strings.Repeat("k", 700), "K"))
 				}
 				for _, o := range group[i].Operations {
-					succeeded[o.Kind] = succeeded[o.Kind] || answer.Code == CodeOK && !answer.Else
+					succeeded[o.Kind] = succeeded[o.Kind] || answer.Code == protocol.CodeOK && !answer.Else
 				}
 				if w.IntN(2) == 0 {
-					if _, grown = apply(EncodeTick(w.Uint64N(10))); grown > rounding {
+					if _, grown = apply(protocol.EncodeTick(w.Uint64N(10))); grown > rounding {
 						t.Fatalf("seed %d, round %d: a tick added %d bytes", seed, round, grown)
 					}
 					total += grown
 				}
 			}
-			if s := d.State(); s.implied != s.measureImplied() || s.Level >= removalLevel && s.garbage() > 0 {
+			if s := d.State(); s.implied != s.measureImplied() || s.Level >= protocol.RemovalLevel && s.garbage() > 0 {
 				t.Fatalf("seed %d, round %d: counted %+v, measured %+v; %d bytes of garbage", seed, round, s.implied, s.measureImplied(), s.garbage())
 			}
 			if round%40 == 0 {
@@ -141,8 +142,8 @@ func TestAdmissionNeverChargesLessThanTheGrowth(t *testing.T) {
 			}
 		}
 	}
-	for kind := OpSet; kind <= OpHoldHistory; kind++ {
-		if !succeeded[kind] && kind != OpSettings {
+	for kind := protocol.OpSet; kind <= protocol.OpHoldHistory; kind++ {
+		if !succeeded[kind] && kind != protocol.OpSettings {
 			t.Errorf("no %v was applied", kind)
 		}
 	}
@@ -154,9 +155,9 @@ func checkCopies(t *testing.T, d *driver) {
 	s := d.State()
 	replica := &driver{Machine: restored(t, persist(t, d.Machine)), t: t, index: d.index, session: d.session, sequence: d.sequence}
 	backup := Backup{Tree: s.Tree, Lives: s.Lasting()}
-	// Backup.Memory counts the lifetimes in the layout of orderedLevel, which can take more than the earlier one.
+	// Backup.Memory counts the lifetimes in the layout of OrderedLevel, which can take more than the earlier one.
 	copied := restoredMemory(s.Level, backup, nil, noSettings, math.MaxInt64)
-	if replica.State().Memory() != s.Memory() || copied > s.Memory()+fieldMemory {
+	if replica.State().Memory() != s.Memory() || copied > s.Memory()+protocol.FieldMemory {
 		t.Fatalf("the state has %d bytes, its snapshot %d and its backup %d", s.Memory(), replica.State().Memory(), copied)
 	}
 	for _, b := range []Backup{backup, {Tree: tree.New()}} {
@@ -164,20 +165,20 @@ func checkCopies(t *testing.T, d *driver) {
 		if err := b.Encode(&encoded); err != nil {
 			t.Fatal(err)
 		}
-		estimate, parts := replica.State().RestoredMemory(b, math.MaxInt64), Parts{Restore: 1}
-		send := func(kind Kind, body []byte) {
+		estimate, parts := replica.State().RestoredMemory(b, math.MaxInt64), protocol.Parts{Restore: 1}
+		send := func(kind protocol.Kind, body []byte) {
 			replica.sequence++
-			if answer, _ := replica.send(AppendCommand(nil, kind, Header{replica.session, replica.sequence, replica.sequence}, body)); answer.Code != CodeOK {
+			if answer, _ := replica.send(protocol.AppendCommand(nil, kind, protocol.Header{Session: replica.session, Sequence: replica.sequence, Floor: replica.sequence}, body)); answer.Code != protocol.CodeOK {
 				t.Fatal(answer.Code.Err())
 			}
 		}
-		for part := range slices.Chunk([]byte(encoded.String()), MaxPartBytes) {
-			body, _ := EncodePart(Part{Restore: 1, Number: parts.Count, Bytes: part})
-			send(KindStage, body)
+		for part := range slices.Chunk([]byte(encoded.String()), protocol.MaxPartBytes) {
+			body, _ := protocol.EncodePart(protocol.Part{Restore: 1, Number: parts.Count, Bytes: part})
+			send(protocol.KindStage, body)
 			parts.Count++
 		}
-		body, _ := EncodeRestoreAt(parts, RestorePoint{}, nil)
-		send(KindRestoreAt, body)
+		body, _ := protocol.EncodeRestoreAt(parts, protocol.RestorePoint{}, nil)
+		send(protocol.KindRestoreAt, body)
 		if after := replica.State(); after.Memory() > estimate+uncharged(after) || after.implied != after.measureImplied() {
 			t.Fatalf("restored %d bytes, estimated %d; counted %+v, measured %+v", after.Memory(), estimate, after.implied, after.measureImplied())
 		}
@@ -190,8 +191,8 @@ func TestRemovalsDoNotDependOnBatching(t *testing.T) {
 	single, batched := newDriver(t, 3), newDriver(t, 3)
 	for round := range 100 {
 		commands := series(20, func(int) []byte { return single.encode(w.transaction()) })
-		if commands = append(commands, EncodeTick(5)); round == 20 {
-			commands = slices.Insert(commands, 10, EncodeRaise(KnownLevel))
+		if commands = append(commands, protocol.EncodeTick(5)); round == 20 {
+			commands = slices.Insert(commands, 10, protocol.EncodeRaise(protocol.KnownLevel))
 		}
 		for _, command := range commands {
 			single.index++
@@ -213,13 +214,15 @@ func liveHeap() int64 {
 }
 
 // shapes returns, for each kind of data, the operations that store one more piece at path.
-func (w memoryWorkload) shapes() []func(path tree.Path) []Operation {
-	set := func(value func() tree.Value, more ...Operation) func(tree.Path) []Operation {
-		return func(path tree.Path) []Operation { return append([]Operation{write(OpSet, value(), path...)}, more...) }
+func (w memoryWorkload) shapes() []func(path tree.Path) []protocol.Operation {
+	set := func(value func() tree.Value, more ...protocol.Operation) func(tree.Path) []protocol.Operation {
+		return func(path tree.Path) []protocol.Operation {
+			return append([]protocol.Operation{write(protocol.OpSet, value(), path...)}, more...)
+		}
 	}
 	small := func() tree.Value { return text(w.IntN(40)) }
 	deep := func(path tree.Path) tree.Path { return append(path, slices.Repeat(tree.Path{"d"}, w.IntN(60))...) }
-	return []func(tree.Path) []Operation{
+	return []func(tree.Path) []protocol.Operation{
 		set(small),
 		set(func() tree.Value { return text(w.IntN(70_000)) }),
 		set(func() tree.Value { return nulls(w.IntN(500)) }),
@@ -227,24 +230,24 @@ func (w memoryWorkload) shapes() []func(path tree.Path) []Operation {
 		set(func() tree.Value { return tree.LinkValue(deep(nil)) }),
 		set(func() tree.Value { return tree.LinkValue(longPath("a", 0)[:w.IntN(30)]) }),
 		set(small, day()),
-		set(small, write(OpEphemeral, tree.IntValue(MaxLease))),
-		set(small, Operation{Kind: OpKeepWhile, Keeper: tree.Path{"owner"}}),
-		func(path tree.Path) []Operation { return set(small)(deep(path)) },
-		func(path tree.Path) []Operation {
-			return []Operation{write(OpSet, tree.ObjectValue(map[string]tree.Value{"a": {}}), deep(path)...), {Kind: OpDeleteWhenEmpty}}
+		set(small, write(protocol.OpEphemeral, tree.IntValue(MaxLease))),
+		set(small, protocol.Operation{Kind: protocol.OpKeepWhile, Keeper: tree.Path{"owner"}}),
+		func(path tree.Path) []protocol.Operation { return set(small)(deep(path)) },
+		func(path tree.Path) []protocol.Operation {
+			return []protocol.Operation{write(protocol.OpSet, tree.ObjectValue(map[string]tree.Value{"a": {}}), deep(path)...), {Kind: protocol.OpDeleteWhenEmpty}}
 		},
-		func(path tree.Path) []Operation {
-			return set(small, onLeave(nil, write(OpSet, nulls(w.IntN(500)), "built", path[1], path[2])))(path)
+		func(path tree.Path) []protocol.Operation {
+			return set(small, onLeave(nil, write(protocol.OpSet, nulls(w.IntN(500)), "built", path[1], path[2])))(path)
 		},
-		func(path tree.Path) []Operation {
-			return set(small, onLeave(nil, write(OpCreate, w.value(2), "built")))(deep(path))
+		func(path tree.Path) []protocol.Operation {
+			return set(small, onLeave(nil, write(protocol.OpCreate, w.value(2), "built")))(deep(path))
 		},
-		func(path tree.Path) []Operation {
-			return []Operation{write(OpQuota, Quota{Items: 1 << 30}.Value(), append(deep(path[1:]), "q")...)}
+		func(path tree.Path) []protocol.Operation {
+			return []protocol.Operation{write(protocol.OpQuota, Quota{Items: 1 << 30}.Value(), append(deep(path[1:]), "q")...)}
 		},
-		func(path tree.Path) []Operation {
+		func(path tree.Path) []protocol.Operation {
 			path = append(longPath("items", 0), path[2])
-			return []Operation{write(OpSet, tree.IntValue(1), path...), {Kind: OpHoldHistory, Path: path}}
+			return []protocol.Operation{write(protocol.OpSet, tree.IntValue(1), path...), {Kind: protocol.OpHoldHistory, Path: path}}
 		},
 	}
 }
@@ -264,29 +267,29 @@ func TestEstimateFollowsTheHeap(t *testing.T) {
 		if seed < kinds {
 			shapes = shapes[seed : seed+1]
 		} else {
-			shapes = series(4, func(int) func(tree.Path) []Operation { return shapes[w.IntN(kinds)] })
+			shapes = series(4, func(int) func(tree.Path) []protocol.Operation { return shapes[w.IntN(kinds)] })
 		}
-		base, d := liveHeap(), newDriver(t, KnownLevel)
+		base, d := liveHeap(), newDriver(t, protocol.KnownLevel)
 		check := func(stage string) {
 			d.drain()
 			d.must(deletion("missing")) // the last state retains its changes
 			s := d.State()
 			heap := max(liveHeap()-base, 0)
 			t.Logf("seed %d, %s: heap %d, estimate %d, ratio %.2f", seed, stage, heap, s.Memory(), float64(heap)/float64(s.Memory()))
-			reserved := ownModel.items(s.Tree, s.implied.onLeave) - s.Tree.Root().Memory() + s.Lives.Root().UnpackedMemory() - s.Lives.Root().Memory()
+			reserved := treeMemory(protocol.OwnModel, s.Tree, s.implied.onLeave) - s.Tree.Root().Memory() + s.Lives.Root().UnpackedMemory() - s.Lives.Root().Memory()
 			if heap > s.Memory()*3/2+noise || s.Memory()-reserved > excess*heap+noise {
 				t.Errorf("seed %d, %s: the heap has %d bytes, the estimate is %d", seed, stage, heap, s.Memory())
 			}
 		}
-		d.must(write(OpSet, tree.Value{}, "owner"))
+		d.must(write(protocol.OpSet, tree.Value{}, "owner"))
 		for i := 0; d.State().Memory() < target && d.State().implied.quotas < 8<<20; {
-			var operations []Operation
+			var operations []protocol.Operation
 			for end := i + 10; i < end; i++ {
 				operations = append(operations, shapes[w.IntN(len(shapes))](tree.Path{"items", strconv.Itoa(i % 2), strconv.Itoa(i)})...)
 			}
 			d.index++
-			if answer := applied(t, d.Machine, commandLog(d.index, d.encode(Transaction{Operations: operations})))[0]; answer.Code != CodeOK {
-				t.Fatal(answer.Explain(Transaction{Operations: operations}))
+			if answer := applied(t, d.Machine, commandLog(d.index, d.encode(protocol.Transaction{Operations: operations})))[0]; answer.Code != protocol.CodeOK {
+				t.Fatal(answer.Explain(protocol.Transaction{Operations: operations}))
 			}
 		}
 		check("filled")

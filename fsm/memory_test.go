@@ -11,24 +11,29 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
-func onLeave(path tree.Path, operations ...Operation) Operation {
-	return Operation{Kind: OpOnLeave, Path: path, Leave: operations}
+func onLeave(path tree.Path, operations ...protocol.Operation) protocol.Operation {
+	return protocol.Operation{Kind: protocol.OpOnLeave, Path: path, Leave: operations}
 }
 
-func day(path ...string) Operation { return write(OpExpire, tree.IntValue(24*3600_000), path...) }
+func day(path ...string) protocol.Operation {
+	return write(protocol.OpExpire, tree.IntValue(24*3600_000), path...)
+}
 
 func text(bytes int) tree.Value { return tree.StringValue(strings.Repeat("x", bytes)) }
 
-func deletion(path ...string) Operation { return Operation{Kind: OpDelete, Path: path} }
+func deletion(path ...string) protocol.Operation {
+	return protocol.Operation{Kind: protocol.OpDelete, Path: path}
+}
 
 func TestRunningOnLeaveOperationsDoesNotGrowTheState(t *testing.T) {
-	d := newDriver(t, KnownLevel)
+	d := newDriver(t, protocol.KnownLevel)
 	for i := range 30 {
 		key := strconv.Itoa(i)
-		d.must(write(OpSet, tree.Value{}, "items", key), onLeave(nil, write(OpSet, nulls(1000), "built", key)))
+		d.must(write(protocol.OpSet, tree.Value{}, "items", key), onLeave(nil, write(protocol.OpSet, nulls(1000), "built", key)))
 	}
 	before := d.State().Memory()
 	if replica := restored(t, persist(t, d.Machine)).State().Memory(); replica != before {
@@ -45,36 +50,36 @@ func TestNoCreditIsGivenTwice(t *testing.T) {
 	const size = 100_000
 	big, object := text(size), func(key string) tree.Value { return tree.ObjectValue(map[string]tree.Value{key: text(size)}) }
 	x, pair := tree.Path{"x"}, func(a, b int) tree.Value { return tree.ObjectValue(map[string]tree.Value{"a": text(a), "b": text(b)}) }
-	armed := onLeave(x, write(OpCreate, nulls(600), "log"))
+	armed := onLeave(x, write(protocol.OpCreate, nulls(600), "log"))
 	for name, c := range map[string]struct {
-		setup []Operation
-		Transaction
+		setup []protocol.Operation
+		protocol.Transaction
 		// net and alone report whether the transaction is free by that measure.
 		net, alone bool
 	}{
-		"overwrite":          {[]Operation{write(OpSet, big, "x")}, Transaction{Operations: []Operation{write(OpSet, big, "x")}}, true, true},
-		"put":                {[]Operation{write(OpSet, object("a"), "x")}, Transaction{Operations: []Operation{write(OpPut, object("a"), "x")}}, true, true},
-		"renewal":            {[]Operation{write(OpSet, big, "x"), day()}, Transaction{Operations: []Operation{write(OpSet, big, "x"), day()}}, true, true},
-		"put of other keys":  {[]Operation{write(OpSet, object("a"), "x")}, Transaction{Operations: []Operation{write(OpPut, object("b"), "x")}}, false, true},
-		"merge of same size": {[]Operation{write(OpSet, pair(size, 0), "x")}, Transaction{Operations: []Operation{write(OpSet, pair(0, size), "x")}}, false, true},
-		"element":            {[]Operation{write(OpAppend, big, "x")}, Transaction{Operations: []Operation{write(OpSet, big, "x", "0")}}, false, true},
-		"move":               {[]Operation{write(OpSet, big, "p", "x")}, Transaction{Operations: []Operation{deletion("p", "x"), write(OpSet, big, "p", "y")}}, false, true},
-		"same on-leave":      {[]Operation{write(OpSet, big, "x"), armed}, Transaction{Operations: []Operation{armed}}, false, true},
-		"move and overwrite": {[]Operation{write(OpSet, big, "x")}, Transaction{Operations: []Operation{deletion("x"), write(OpSet, big, "y"), write(OpSet, big, "x")}}, false, false},
-		"put and overwrite":  {[]Operation{write(OpSet, object("a"), "x")}, Transaction{Operations: []Operation{write(OpPut, object("b"), "x"), write(OpSet, big, "x", "a")}}, false, false},
-		"two merges":         {[]Operation{write(OpSet, big, "x")}, Transaction{Operations: []Operation{write(OpSet, object("a"), "x"), write(OpSet, object("b"), "x")}}, false, false},
-		"shift and overwrite": {[]Operation{write(OpSet, tree.ArrayValue(text(0), big), "x")},
-			Transaction{Operations: []Operation{write(OpRemoveAt, tree.IntValue(0), "x"), write(OpSet, big, "x", "1")}}, false, false},
-		"removal in the other branch": {[]Operation{write(OpSet, big, "x")},
-			Transaction{Operations: []Operation{deletion("x")}, Else: []Operation{write(OpSet, big, "y")}, HasElse: true}, false, false},
-		"on-leave with a shorter encoding": {[]Operation{write(OpSet, big, "x"), onLeave(x, write(OpSet, text(5000), "y"))},
-			Transaction{Operations: []Operation{onLeave(x, write(OpSet, nulls(4000), "y"))}}, false, false},
-		"on-leave of a new item at the same path": {[]Operation{write(OpSet, text(1), "x"), armed},
-			Transaction{Operations: []Operation{deletion("x"), write(OpSet, text(1), "x"), armed}}, false, false},
-		"lease under the key of a create": {[]Operation{write(OpSet, big, "q", createdKey(0, 0)), day(), write(OpSet, text(30), "x")},
-			Transaction{Operations: []Operation{deletion("x"), write(OpCreate, text(1), "q"), day()}}, false, false},
+		"overwrite":          {[]protocol.Operation{write(protocol.OpSet, big, "x")}, protocol.Transaction{Operations: []protocol.Operation{write(protocol.OpSet, big, "x")}}, true, true},
+		"put":                {[]protocol.Operation{write(protocol.OpSet, object("a"), "x")}, protocol.Transaction{Operations: []protocol.Operation{write(protocol.OpPut, object("a"), "x")}}, true, true},
+		"renewal":            {[]protocol.Operation{write(protocol.OpSet, big, "x"), day()}, protocol.Transaction{Operations: []protocol.Operation{write(protocol.OpSet, big, "x"), day()}}, true, true},
+		"put of other keys":  {[]protocol.Operation{write(protocol.OpSet, object("a"), "x")}, protocol.Transaction{Operations: []protocol.Operation{write(protocol.OpPut, object("b"), "x")}}, false, true},
+		"merge of same size": {[]protocol.Operation{write(protocol.OpSet, pair(size, 0), "x")}, protocol.Transaction{Operations: []protocol.Operation{write(protocol.OpSet, pair(0, size), "x")}}, false, true},
+		"element":            {[]protocol.Operation{write(protocol.OpAppend, big, "x")}, protocol.Transaction{Operations: []protocol.Operation{write(protocol.OpSet, big, "x", "0")}}, false, true},
+		"move":               {[]protocol.Operation{write(protocol.OpSet, big, "p", "x")}, protocol.Transaction{Operations: []protocol.Operation{deletion("p", "x"), write(protocol.OpSet, big, "p", "y")}}, false, true},
+		"same on-leave":      {[]protocol.Operation{write(protocol.OpSet, big, "x"), armed}, protocol.Transaction{Operations: []protocol.Operation{armed}}, false, true},
+		"move and overwrite": {[]protocol.Operation{write(protocol.OpSet, big, "x")}, protocol.Transaction{Operations: []protocol.Operation{deletion("x"), write(protocol.OpSet, big, "y"), write(protocol.OpSet, big, "x")}}, false, false},
+		"put and overwrite":  {[]protocol.Operation{write(protocol.OpSet, object("a"), "x")}, protocol.Transaction{Operations: []protocol.Operation{write(protocol.OpPut, object("b"), "x"), write(protocol.OpSet, big, "x", "a")}}, false, false},
+		"two merges":         {[]protocol.Operation{write(protocol.OpSet, big, "x")}, protocol.Transaction{Operations: []protocol.Operation{write(protocol.OpSet, object("a"), "x"), write(protocol.OpSet, object("b"), "x")}}, false, false},
+		"shift and overwrite": {[]protocol.Operation{write(protocol.OpSet, tree.ArrayValue(text(0), big), "x")},
+			protocol.Transaction{Operations: []protocol.Operation{write(protocol.OpRemoveAt, tree.IntValue(0), "x"), write(protocol.OpSet, big, "x", "1")}}, false, false},
+		"removal in the other branch": {[]protocol.Operation{write(protocol.OpSet, big, "x")},
+			protocol.Transaction{Operations: []protocol.Operation{deletion("x")}, Else: []protocol.Operation{write(protocol.OpSet, big, "y")}, HasElse: true}, false, false},
+		"on-leave with a shorter encoding": {[]protocol.Operation{write(protocol.OpSet, big, "x"), onLeave(x, write(protocol.OpSet, text(5000), "y"))},
+			protocol.Transaction{Operations: []protocol.Operation{onLeave(x, write(protocol.OpSet, nulls(4000), "y"))}}, false, false},
+		"on-leave of a new item at the same path": {[]protocol.Operation{write(protocol.OpSet, text(1), "x"), armed},
+			protocol.Transaction{Operations: []protocol.Operation{deletion("x"), write(protocol.OpSet, text(1), "x"), armed}}, false, false},
+		"lease under the key of a create": {[]protocol.Operation{write(protocol.OpSet, big, "q", protocol.CreatedKey(0, 0)), day(), write(protocol.OpSet, text(30), "x")},
+			protocol.Transaction{Operations: []protocol.Operation{deletion("x"), write(protocol.OpCreate, text(1), "q"), day()}}, false, false},
 	} {
-		d := newDriver(t, KnownLevel)
+		d := newDriver(t, protocol.KnownLevel)
 		d.must(c.setup...)
 		if g := d.State().MemoryDelta(c.Transaction); (g.Net <= 0) != c.net || (g.Alone <= 0) != c.alone {
 			t.Errorf("%s: %+v", name, g)
@@ -83,42 +88,42 @@ func TestNoCreditIsGivenTwice(t *testing.T) {
 }
 
 // lifetimeKinds gives the item at a path each kind of record that has no cascade.
-func lifetimeKinds(path tree.Path) map[string][]Operation {
-	item := write(OpSet, tree.ObjectValue(map[string]tree.Value{"a": {}}), path...)
-	return map[string][]Operation{
+func lifetimeKinds(path tree.Path) map[string][]protocol.Operation {
+	item := write(protocol.OpSet, tree.ObjectValue(map[string]tree.Value{"a": {}}), path...)
+	return map[string][]protocol.Operation{
 		"lease":             {item, day()},
-		"keep-while":        {item, {Kind: OpKeepWhile, Keeper: tree.Path{"owner"}}},
-		"ephemeral":         {item, write(OpEphemeral, tree.IntValue(60_000))},
-		"delete-when-empty": {item, {Kind: OpDeleteWhenEmpty}},
+		"keep-while":        {item, {Kind: protocol.OpKeepWhile, Keeper: tree.Path{"owner"}}},
+		"ephemeral":         {item, write(protocol.OpEphemeral, tree.IntValue(60_000))},
+		"delete-when-empty": {item, {Kind: protocol.OpDeleteWhenEmpty}},
 	}
 }
 
 func TestRemovalFreesLifetimes(t *testing.T) {
 	const n = 100
-	each := func(o func(key string) Operation) []Operation {
-		return series(n, func(i int) Operation { return o(strconv.Itoa(n - 1 - i)) })
+	each := func(o func(key string) protocol.Operation) []protocol.Operation {
+		return series(n, func(i int) protocol.Operation { return o(strconv.Itoa(n - 1 - i)) })
 	}
-	for name, removal := range map[string][]Operation{
-		"each item":       each(func(key string) Operation { return deletion("p", "items", key) }),
-		"each element":    each(func(key string) Operation { return write(OpRemoveAt, tree.IntValue(0), "p", "items") }),
+	for name, removal := range map[string][]protocol.Operation{
+		"each item":       each(func(key string) protocol.Operation { return deletion("p", "items", key) }),
+		"each element":    each(func(key string) protocol.Operation { return write(protocol.OpRemoveAt, tree.IntValue(0), "p", "items") }),
 		"parent":          {deletion("p")},
-		"put":             {write(OpPut, tree.ObjectValue(nil), "p")},
-		"set of a leaf":   {write(OpSet, tree.Value{}, "p", "items")},
-		"nested array":    {write(OpSet, tree.ObjectValue(map[string]tree.Value{"items": nulls(0)}), "p")},
-		"set of the root": {write(OpSet, tree.ObjectValue(map[string]tree.Value{"p": {}}))},
-		"expiry":          {write(OpExpire, tree.IntValue(1), "p")},
+		"put":             {write(protocol.OpPut, tree.ObjectValue(nil), "p")},
+		"set of a leaf":   {write(protocol.OpSet, tree.Value{}, "p", "items")},
+		"nested array":    {write(protocol.OpSet, tree.ObjectValue(map[string]tree.Value{"items": nulls(0)}), "p")},
+		"set of the root": {write(protocol.OpSet, tree.ObjectValue(map[string]tree.Value{"p": {}}))},
+		"expiry":          {write(protocol.OpExpire, tree.IntValue(1), "p")},
 		"on-leave":        {onLeave(tree.Path{"trigger"}, deletion("p")), deletion("trigger")},
 	} {
 		for kind := range lifetimeKinds(nil) {
-			d := newDriver(t, ProtectLevel-1) // elements can still get lifetimes
-			d.must(write(OpSet, tree.Value{}, "owner"), write(OpSet, tree.Value{}, "trigger"), write(OpSet, nulls(n), "p", "items"))
+			d := newDriver(t, protocol.ProtectLevel-1) // elements can still get lifetimes
+			d.must(write(protocol.OpSet, tree.Value{}, "owner"), write(protocol.OpSet, tree.Value{}, "trigger"), write(protocol.OpSet, nulls(n), "p", "items"))
 			for i := range n {
 				d.must(lifetimeKinds(tree.Path{"p", "items", strconv.Itoa(i)})[kind]...)
 			}
-			d.step(EncodeRaise(KnownLevel))
+			d.step(protocol.EncodeRaise(protocol.KnownLevel))
 			d.must(removal...)
 			d.drain()
-			d.send(EncodeTick(5))
+			d.send(protocol.EncodeTick(5))
 			d.drain()
 			if records, _ := d.State().Lives.Get(atRecords); records.Len() > 0 || d.State().Memory() > 4000 {
 				t.Errorf("%s, %s: %d records and %d bytes are left", kind, name, records.Len(), d.State().Memory())
@@ -133,8 +138,8 @@ func longPath(top string, i int) tree.Path {
 }
 
 func TestTicksFinishTheSweepsOfLargeRemovals(t *testing.T) {
-	d := newDriver(t, KnownLevel)
-	d.must(write(OpSet, tree.Value{}, "owner"))
+	d := newDriver(t, protocol.KnownLevel)
+	d.must(write(protocol.OpSet, tree.Value{}, "owner"))
 	for i := range 300 {
 		d.must(lifetimeKinds(longPath("a", i))["keep-while"]...)
 		d.must(lifetimeKinds(longPath("b", i))["keep-while"]...)
@@ -152,8 +157,8 @@ func TestTicksFinishTheSweepsOfLargeRemovals(t *testing.T) {
 
 func TestRaiseFreesTheGarbageOfEarlierLevels(t *testing.T) {
 	for kind := range lifetimeKinds(nil) {
-		d := newDriver(t, removalLevel-1)
-		d.must(write(OpSet, tree.Value{}, "owner"))
+		d := newDriver(t, protocol.RemovalLevel-1)
+		d.must(write(protocol.OpSet, tree.Value{}, "owner"))
 		for i := range 200 {
 			d.must(lifetimeKinds(tree.Path{"items", strconv.Itoa(i)})[kind]...)
 		}
@@ -161,7 +166,7 @@ func TestRaiseFreesTheGarbageOfEarlierLevels(t *testing.T) {
 		if s := d.State(); s.Memory() < 100_000 || s.garbage() > s.Memory() || s.garbage() < s.Memory()*8/10 {
 			t.Errorf("%s: %d of %d bytes count as garbage", kind, s.garbage(), s.Memory())
 		}
-		d.send(EncodeRaise(removalLevel))
+		d.send(protocol.EncodeRaise(protocol.RemovalLevel))
 		if d.drain(); d.State().Memory() > 4000 || d.State().garbage() > 0 {
 			t.Errorf("%s: %d bytes are left", kind, d.State().Memory())
 		}
@@ -169,14 +174,14 @@ func TestRaiseFreesTheGarbageOfEarlierLevels(t *testing.T) {
 }
 
 func TestRemovalFreesCursorsOnlyIfThereAreMany(t *testing.T) {
-	for _, removal := range [][]Operation{{deletion("c")}, series(20, func(i int) Operation { return deletion(longPath("c", i)...) })} {
-		d := newDriver(t, KnownLevel)
+	for _, removal := range [][]protocol.Operation{{deletion("c")}, series(20, func(i int) protocol.Operation { return deletion(longPath("c", i)...) })} {
+		d := newDriver(t, protocol.KnownLevel)
 		register := func(path tree.Path) {
-			d.must(write(OpSet, tree.IntValue(1), path...), Operation{Kind: OpHoldHistory, Path: path})
+			d.must(write(protocol.OpSet, tree.IntValue(1), path...), protocol.Operation{Kind: protocol.OpHoldHistory, Path: path})
 		}
 		register(tree.Path{"kept"})
 		d.must(deletion("kept"))
-		d.must(write(OpSet, tree.IntValue(1), "kept"))
+		d.must(write(protocol.OpSet, tree.IntValue(1), "kept"))
 		for i := range 20 {
 			register(longPath("c", i))
 		}
@@ -192,13 +197,13 @@ func TestReadingABackupStopsAtTheMemoryLimit(t *testing.T) {
 	a, deep := tree.Path{"a"}, slices.Repeat(tree.Path{"d"}, tree.MaxDepth)
 	for name, c := range map[string]struct {
 		value tree.Value
-		lives []Operation
+		lives []protocol.Operation
 		least int64
 	}{
-		"items":      {nulls(30_000), []Operation{day("a")}, 5 << 20},
+		"items":      {nulls(30_000), []protocol.Operation{day("a")}, 5 << 20},
 		"links":      {tree.ArrayValue(slices.Repeat([]tree.Value{tree.LinkValue(longPath("a", 0))}, 200)...), nil, 5 << 20},
-		"on-leave":   {tree.Value{}, []Operation{onLeave(a, write(OpSet, nulls(500_000), "b"))}, 90 << 20},
-		"keep-while": {tree.Value{}, []Operation{{Kind: OpKeepWhile, Path: a, Keeper: deep}}, 40_000},
+		"on-leave":   {tree.Value{}, []protocol.Operation{onLeave(a, write(protocol.OpSet, nulls(500_000), "b"))}, 90 << 20},
+		"keep-while": {tree.Value{}, []protocol.Operation{{Kind: protocol.OpKeepWhile, Path: a, Keeper: deep}}, 40_000},
 	} {
 		edit := tree.New().Edit()
 		if err := errors.Join(edit.Set(a, c.value), edit.Set(deep, tree.Value{})); err != nil {
@@ -213,7 +218,7 @@ func TestReadingABackupStopsAtTheMemoryLimit(t *testing.T) {
 		if memory < c.least {
 			t.Errorf("%s: the backup counts as %d bytes", name, memory)
 		}
-		for limit, want := range map[int64]error{math.MaxInt64: nil, memory: nil, memory - 1: ErrQuota, c.least / 5: ErrQuota} {
+		for limit, want := range map[int64]error{math.MaxInt64: nil, memory: nil, memory - 1: protocol.ErrQuota, c.least / 5: protocol.ErrQuota} {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			_, err := DecodeBackupWithin(bytes.NewReader(encoded.Bytes()), limit)
@@ -226,9 +231,11 @@ func TestReadingABackupStopsAtTheMemoryLimit(t *testing.T) {
 }
 
 func TestStoredResultsAreNoLargerThanTheirCommands(t *testing.T) {
-	d := newDriver(t, KnownLevel)
-	operations := append(slices.Repeat([]Operation{deletion("a")}, MaxOperations-1), write(OpAdd, tree.IntValue(1), "n"))
-	command := func(sequence uint64) []byte { return applyCommand(Header{d.session, sequence, 1}, nil, operations) }
+	d := newDriver(t, protocol.KnownLevel)
+	operations := append(slices.Repeat([]protocol.Operation{deletion("a")}, MaxOperations-1), write(protocol.OpAdd, tree.IntValue(1), "n"))
+	command := func(sequence uint64) []byte {
+		return applyCommand(protocol.Header{Session: d.session, Sequence: sequence, Floor: 1}, nil, operations)
+	}
 	const commands = 50
 	base := liveHeap()
 	for sequence := range uint64(commands) {
@@ -248,12 +255,12 @@ func TestStoredResultsAreNoLargerThanTheirCommands(t *testing.T) {
 // docs/limits.md sizes a node for a million such sessions.
 func TestMemoryOfALoginSessionIsAsDocumented(t *testing.T) {
 	const sessions = 1000
-	for want, lease := range map[int64][]Operation{340: nil, 770: {day()}} {
-		d := newDriver(t, KnownLevel)
-		var operations []Operation
+	for want, lease := range map[int64][]protocol.Operation{340: nil, 770: {day()}} {
+		d := newDriver(t, protocol.KnownLevel)
+		var operations []protocol.Operation
 		for i := range sessions {
 			user := tree.ObjectValue(map[string]tree.Value{"user": text(12)})
-			operations = append(append(operations, write(OpInsert, user, "sessions", fmt.Sprintf("%064d", i))), lease...)
+			operations = append(append(operations, write(protocol.OpInsert, user, "sessions", fmt.Sprintf("%064d", i))), lease...)
 		}
 		d.must(operations...)
 		if got := d.State().Memory() / sessions; got < want*98/100 || got > want*102/100 {
@@ -264,14 +271,14 @@ func TestMemoryOfALoginSessionIsAsDocumented(t *testing.T) {
 
 // An empty path refers to the item that was written before it, also if a declaration stands between them.
 func TestLeaseAfterADeclarationIsPricedForItsItem(t *testing.T) {
-	d := newDriver(t, KnownLevel)
-	declare := Declare{Path: tree.Path{"lock"}, Kind: "mutex", Class: ClassLive}.Operation()
-	d.must(declare, write(OpInsert, tree.ObjectValue(map[string]tree.Value{"a": {}}), "lock"), day())
+	d := newDriver(t, protocol.KnownLevel)
+	declare := protocol.Declare{Path: tree.Path{"lock"}, Kind: "mutex", Class: protocol.ClassLive}.Operation()
+	d.must(declare, write(protocol.OpInsert, tree.ObjectValue(map[string]tree.Value{"a": {}}), "lock"), day())
 	key := string(bytes.Repeat([]byte{'k'}, tree.MaxKeyBytes))
-	entry := write(OpInsert, tree.Value{}, "lock", key, key, key, key, key, key)
-	transaction := Transaction{Operations: []Operation{entry, declare, day()}}
-	body, _ := EncodeBody(transaction)
-	before, delta, bound := d.State().Memory(), d.State().MemoryDelta(transaction), BodyGrowth(body)
+	entry := write(protocol.OpInsert, tree.Value{}, "lock", key, key, key, key, key, key)
+	transaction := protocol.Transaction{Operations: []protocol.Operation{entry, declare, day()}}
+	body, _ := protocol.EncodeBody(transaction)
+	before, delta, bound := d.State().Memory(), d.State().MemoryDelta(transaction), protocol.BodyGrowth(body)
 	d.must(transaction.Operations...)
 	if grown := d.State().Memory() - before; grown > delta.Net || grown > int64(bound.Values+bound.Lifetimes+bound.Unpacking) {
 		t.Errorf("the write added %d bytes; estimated %+v and %+v", grown, delta, bound)

@@ -4,37 +4,20 @@ import (
 	"errors"
 	"strconv"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
-// A small write can end the packing of an array or object (see tree.Item.Memory), and so add more
-// memory than it writes. The functions in this file bound that part of a MemoryDelta.
-
-// maxNarrowUnpacking is tree.MaxUnpackingMemory under narrowModel.
-const maxNarrowUnpacking = 2832
-
-// maxUnpacking returns the most that an operation which stores a value adds by unpacking, in any
-// state. It can unpack the items on its path, and on the path to each object of a value that is merged.
-func (m MemoryModel) maxUnpacking(kind OperationKind, parents int) int64 {
-	if kind != OpSet && kind != OpUpdate {
-		parents = 0
-	}
-	if m <= narrowModel {
-		return int64(max(parents, 1)) * maxNarrowUnpacking
-	}
-	return int64(max(parents, 1)) * tree.MaxUnpackingMemory
-}
-
 // unpackingOnce is like unpacking, but charges the operations of a branch no more, together, than packing saves
 // in the outermost item that they can unpack. several reports that the branch has other operations.
-func (p *growthPass) unpackingOnce(o Operation, several bool) int64 {
+func (p *growthPass) unpackingOnce(o protocol.Operation, several bool) int64 {
 	charge := p.unpacking(o)
 	if charge == 0 {
 		return 0
 	}
 	item := p.state.Tree.Root()
 	for _, key := range o.Path {
-		if _, isArray := item.NextIndex(); isArray || p.release.packingSaves(item) > 0 {
+		if _, isArray := item.NextIndex(); isArray || packingSaves(p.release, item) > 0 {
 			break
 		}
 		item, _ = item.Child(key)
@@ -51,42 +34,42 @@ func (p *growthPass) unpackingOnce(o Operation, several bool) int64 {
 
 // savedIn returns the sum of MemoryModel.packingSaves over item and its descendants.
 func (p *growthPass) savedIn(item tree.Item) int64 {
-	return item.UnpackedMemory() - max(p.release, narrowModel).item(item)
+	return item.UnpackedMemory() - itemMemory(max(p.release, protocol.NarrowModel), item)
 }
 
 // unpacking returns the savings of the packed items of the state that o may end. Items that are packed
 // later need no charge, because MemoryDelta.Net counts what it writes as unpacked. No MemoryModel saves
 // more on an item than a later one, so the result also holds under those before p.release.
-func (p *growthPass) unpacking(o Operation) int64 {
-	item, path := p.state.Tree.Root(), o.valuePath()
+func (p *growthPass) unpacking(o protocol.Operation) int64 {
+	item, path := p.state.Tree.Root(), o.ValuePath()
 	var above int64 // the savings of the ancestors, which are lost only if the item grows
 	for i, key := range path {
 		child, exists := item.Child(key)
-		saved := p.release.packingSaves(item)
+		saved := packingSaves(p.release, item)
 		switch above += saved; {
-		case i == len(path)-1 && (o.Kind == OpAppend || o.Kind == OpCreate):
+		case i == len(path)-1 && (o.Kind == protocol.OpAppend || o.Kind == protocol.OpCreate):
 			return above
 		case !p.isSettled(item):
 			if saved > 0 && item.Count() == item.Len() {
 				return above // no element has anything to unpack
 			}
-			return p.release.maxUnpacking(o.Kind, o.Value.Size().Parents)
+			return p.release.MaxUnpacking(o.Kind, o.Value.Size().Parents)
 		case !exists:
 			return above
 		}
 		item = child
 	}
 	switch o.Kind {
-	case OpUnion:
-		return above + p.release.packingSaves(item)
-	case OpAdd, OpMin, OpMax:
-		if isNumber(item.Kind()) {
+	case protocol.OpUnion:
+		return above + packingSaves(p.release, item)
+	case protocol.OpAdd, protocol.OpMin, protocol.OpMax:
+		if protocol.IsNumber(item.Kind()) {
 			return 0
 		}
 		return above
 	}
 	charge, grows := p.unpackingBelow(item, o.Value)
-	if p.exclusive && (o.Kind == OpPut || o.Kind == OpReplace || o.Kind == OpInsert) {
+	if p.exclusive && (o.Kind == protocol.OpPut || o.Kind == protocol.OpReplace || o.Kind == protocol.OpInsert) {
 		charge = 0 // the old item is credited at its packed size
 	}
 	if grows {
@@ -106,7 +89,7 @@ func (p *growthPass) unpackingBelow(item tree.Item, v tree.Value) (charge int64,
 	case item.IsLeaf():
 		return 0, true
 	case kind == tree.Object && !p.isSettled(item):
-		return min(p.release.maxUnpacking(OpSet, v.Size().Parents), p.savedIn(item)), true
+		return min(p.release.MaxUnpacking(protocol.OpSet, v.Size().Parents), p.savedIn(item)), true
 	}
 	write := func(key string, value tree.Value) {
 		child, _ := item.Child(key)
@@ -120,7 +103,7 @@ func (p *growthPass) unpackingBelow(item tree.Item, v tree.Value) (charge int64,
 		write(strconv.Itoa(i), element)
 	}
 	if grows {
-		charge += p.release.packingSaves(item)
+		charge += packingSaves(p.release, item)
 	}
 	return charge, grows
 }
@@ -131,13 +114,13 @@ const maxTrialItems = 1024
 // addsNothing reports whether a few small writes and removals leave the tree no larger. It tries them,
 // because the bounds above assume that one longer field unpacks every ancestor, even if another field
 // becomes shorter. It returns false for operations that it cannot try.
-func (s State) addsNothing(model MemoryModel, operations []Operation) bool {
+func (s State) addsNothing(model protocol.MemoryModel, operations []protocol.Operation) bool {
 	items, frees := 0, false
 	for _, o := range operations {
 		item, exists := s.Tree.Get(o.Path)
 		switch o.Kind {
-		case OpAdd, OpMin, OpMax, OpAppend, OpCreate:
-		case OpUnion, OpDifference, OpRemoveAt:
+		case protocol.OpAdd, protocol.OpMin, protocol.OpMax, protocol.OpAppend, protocol.OpCreate:
+		case protocol.OpUnion, protocol.OpDifference, protocol.OpRemoveAt:
 			items += item.Count() // they read the whole array
 		default:
 			frees = frees || exists && len(o.Path) > 0
@@ -155,16 +138,16 @@ func (s State) addsNothing(model MemoryModel, operations []Operation) bool {
 	for _, o := range operations {
 		var err error
 		switch o.Kind {
-		case OpSet, OpUpdate:
+		case protocol.OpSet, protocol.OpUpdate:
 			err = edit.Set(o.Path, o.Value)
-		case OpPut, OpReplace, OpInsert:
+		case protocol.OpPut, protocol.OpReplace, protocol.OpInsert:
 			err = errors.Join(edit.Delete(o.Path), edit.Set(o.Path, o.Value))
-		case OpRemove, OpDelete:
+		case protocol.OpRemove, protocol.OpDelete:
 			err = edit.Delete(o.Path)
-		case OpAdd, OpMin, OpMax, OpAppend, OpCreate, OpUnion, OpDifference, OpRemoveAt:
+		case protocol.OpAdd, protocol.OpMin, protocol.OpMax, protocol.OpAppend, protocol.OpCreate, protocol.OpUnion, protocol.OpDifference, protocol.OpRemoveAt:
 			_, err = d.dispatch(o)
 		default:
-			if !operationKinds[o.Kind].lifetime {
+			if !o.Kind.SetsLifetime() {
 				return false
 			}
 		}
@@ -173,7 +156,7 @@ func (s State) addsNothing(model MemoryModel, operations []Operation) bool {
 		}
 	}
 	root, _ := edit.Get(nil)
-	return model.item(root) <= model.item(s.Tree.Root())
+	return itemMemory(model, root) <= itemMemory(model, s.Tree.Root())
 }
 
 // isSettled reports whether the children of item keep their keys until the operation runs.

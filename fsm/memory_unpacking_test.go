@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -34,10 +35,10 @@ func (w nestedWorkload) value(depth int) tree.Value {
 	return tree.ObjectValue(map[string]tree.Value{w.key(0): w.value(depth - 1), w.key(0): w.value(depth - 1)})
 }
 
-func (w nestedWorkload) operation(int) Operation {
-	kinds := []OperationKind{OpSet, OpSet, OpPut, OpUpdate, OpReplace, OpInsert, OpDelete, OpAdd, OpMax, OpAppend, OpCreate, OpUnion, OpDifference, OpRemoveAt}
+func (w nestedWorkload) operation(int) protocol.Operation {
+	kinds := []protocol.OperationKind{protocol.OpSet, protocol.OpSet, protocol.OpPut, protocol.OpUpdate, protocol.OpReplace, protocol.OpInsert, protocol.OpDelete, protocol.OpAdd, protocol.OpMax, protocol.OpAppend, protocol.OpCreate, protocol.OpUnion, protocol.OpDifference, protocol.OpRemoveAt}
 	for {
-		if o := (Operation{Kind: kinds[w.IntN(len(kinds))], Path: series(1+w.IntN(3), w.key), Value: w.value(w.IntN(3))}); o.Validate() == nil {
+		if o := (protocol.Operation{Kind: kinds[w.IntN(len(kinds))], Path: series(1+w.IntN(3), w.key), Value: w.value(w.IntN(3))}); o.Validate() == nil {
 			return o
 		}
 	}
@@ -45,24 +46,26 @@ func (w nestedWorkload) operation(int) Operation {
 
 func TestAdmissionCoversTheUnpackingOfNestedItems(t *testing.T) {
 	for seed := range uint64(tier.Pick(8, 400)) {
-		w, d, model := nestedWorkload{rand.New(rand.NewPCG(seed, 9)), 1 + 3*int(seed/4%2)}, newDriver(t, KnownLevel), []MemoryModel{ownModel, narrowModel, ownModel, narrowModel}[seed%4]
+		w, d, model := nestedWorkload{rand.New(rand.NewPCG(seed, 9)), 1 + 3*int(seed/4%2)}, newDriver(t, protocol.KnownLevel), []protocol.MemoryModel{protocol.OwnModel, protocol.NarrowModel, protocol.OwnModel, protocol.NarrowModel}[seed%4]
 		// Net rounds down the 9/8 of each element's bytes, so its error grows with the length of the lists.
 		rounding := int64(8 * w.scale)
 		for round := range 300 {
 			if seed%4 == 2 && round%20 == 0 { // takes the state to both sides of the minimum in MemoryModel.items
-				deferred := series(w.IntN(3), func(int) Operation { return write(OpSet, text(1), "y") })
-				d.must(write(OpSet, text(1), "x"), onLeave(tree.Path{"x"}, deferred...))
+				deferred := series(w.IntN(3), func(int) protocol.Operation { return write(protocol.OpSet, text(1), "y") })
+				d.must(write(protocol.OpSet, text(1), "x"), onLeave(tree.Path{"x"}, deferred...))
 			}
 			start := d.State()
-			group := series(1+w.IntN(3), func(int) Transaction { return Transaction{Operations: series(1+w.IntN(2), w.operation)} })
+			group := series(1+w.IntN(3), func(int) protocol.Transaction {
+				return protocol.Transaction{Operations: series(1+w.IntN(2), w.operation)}
+			})
 			var net int64
 			for n, transaction := range group {
-				g, before := model.Delta(start, transaction), model.State(d.State())
-				if now, was := start.Memory()+start.MemoryDelta(transaction).Alone, narrowModel.State(start)+narrowModel.Delta(start, transaction).Alone; now > was {
+				g, before := start.memoryDeltaUnder(model, transaction), d.State().MemoryUnder(model)
+				if now, was := start.Memory()+start.MemoryDelta(transaction).Alone, start.MemoryUnder(protocol.NarrowModel)+start.memoryDeltaUnder(protocol.NarrowModel, transaction).Alone; now > was {
 					t.Fatalf("seed %d, round %d: %v needs a limit of %d, and of %d at level 6", seed, round, transaction, now, was)
 				}
 				d.step(d.encode(transaction))
-				grown, total := model.State(d.State())-before, model.State(d.State())-model.State(start)
+				grown, total := d.State().MemoryUnder(model)-before, d.State().MemoryUnder(model)-start.MemoryUnder(model)
 				if net += g.Net + rounding; grown > g.Gross+rounding || total > net || n == 0 && grown > g.Alone+rounding {
 					t.Fatalf("seed %d, round %d: transaction %d added %d bytes, and the group %d; estimated %+v, and %d for the group\n%v\n%v",
 						seed, round, n, grown, total, g, net, group, start.Tree.Root().Value())
@@ -81,27 +84,29 @@ func counters(n int) tree.Value {
 }
 
 func TestUnpackingOfOneItemIsChargedOnce(t *testing.T) {
-	d := newDriver(t, KnownLevel)
-	d.must(write(OpSet, counters(50), "map"))
-	additions := series(100, func(i int) Operation { return write(OpSet, text(1), "map", fmt.Sprint("new", i)) })
-	if g := d.State().MemoryDelta(Transaction{Operations: additions}); g.Net > 100*fieldMemory+tree.MaxUnpackingMemory {
+	d := newDriver(t, protocol.KnownLevel)
+	d.must(write(protocol.OpSet, counters(50), "map"))
+	additions := series(100, func(i int) protocol.Operation { return write(protocol.OpSet, text(1), "map", fmt.Sprint("new", i)) })
+	if g := d.State().MemoryDelta(protocol.Transaction{Operations: additions}); g.Net > 100*protocol.FieldMemory+tree.MaxUnpackingMemory {
 		t.Errorf("100 new leaves are charged %+v", g)
 	}
 }
 
 func TestOnLeaveOperationsThatUnpackWideRecordsDoNotGrowTheState(t *testing.T) {
 	for _, records := range []int{0, 1, 5, 20} {
-		d := newDriver(t, KnownLevel)
+		d := newDriver(t, protocol.KnownLevel)
 		for i := range records {
-			d.must(write(OpSet, counters(60), "records", fmt.Sprint("r", i)))
+			d.must(write(protocol.OpSet, counters(60), "records", fmt.Sprint("r", i)))
 		}
-		additions := series(5, func(i int) Operation { return write(OpSet, text(1), "records", fmt.Sprint("r", i), "new") })
-		d.must(write(OpSet, text(1), "x"), onLeave(tree.Path{"x"}, additions...))
+		additions := series(5, func(i int) protocol.Operation {
+			return write(protocol.OpSet, text(1), "records", fmt.Sprint("r", i), "new")
+		})
+		d.must(write(protocol.OpSet, text(1), "x"), onLeave(tree.Path{"x"}, additions...))
 		before := d.State()
-		d.must(Operation{Kind: OpRemove, Path: tree.Path{"x"}})
+		d.must(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"x"}})
 		_, ran := d.State().Tree.Get(additions[4].Path)
-		if after := d.State().Memory(); !ran || after > before.Memory() || before.Memory() > narrowModel.State(before) {
-			t.Errorf("%d records: ran %v, from %d to %d bytes; %d at level 6", records, ran, before.Memory(), after, narrowModel.State(before))
+		if after := d.State().Memory(); !ran || after > before.Memory() || before.Memory() > before.MemoryUnder(protocol.NarrowModel) {
+			t.Errorf("%d records: ran %v, from %d to %d bytes; %d at level 6", records, ran, before.Memory(), after, before.MemoryUnder(protocol.NarrowModel))
 		}
 	}
 }
@@ -116,24 +121,24 @@ func TestOverwritingANestedRecordNeedsNoRoom(t *testing.T) {
 		return v
 	}
 	for _, records := range []int{1, 100} { // one record is packed together with its ancestors
-		d := newDriver(t, KnownLevel)
+		d := newDriver(t, protocol.KnownLevel)
 		for i := range records {
-			d.step(d.encode(Transaction{Operations: []Operation{
-				write(OpSet, parse(`{"name":"Ann","home":{"city":"Oslo","zip":1},"tags":["a","b"]}`), "users", fmt.Sprint("u", i)),
+			d.step(d.encode(protocol.Transaction{Operations: []protocol.Operation{
+				write(protocol.OpSet, parse(`{"name":"Ann","home":{"city":"Oslo","zip":1},"tags":["a","b"]}`), "users", fmt.Sprint("u", i)),
 			}}))
 		}
-		for _, o := range []Operation{
-			write(OpPut, parse(`{"name":"Bob","home":{"city":"Rome","zip":2},"tags":["c","d"]}`), "users", "u0"),
-			write(OpPut, parse(`{"name":"Bobby","home":{"city":"Ys","zip":2},"tags":["c","d"]}`), "users", "u0"),
-			write(OpPut, parse(`{"nick":"Bob","work":{"city":"Rome","zip":2},"tags":["c","d"]}`), "users", "u0"),
-			write(OpPut, parse(`{"city":"Paris"}`), "users", "u0", "home"),
-			write(OpSet, parse(`{"home":{"city":"Ys"},"tags":[]}`), "users", "u0"),
-			write(OpSet, parse(`["long"]`), "users", "u0", "tags"),
-			write(OpSet, parse(`"c"`), "users", "u0", "tags", "1"),
-			write(OpSet, tree.Value{}, "users", "u0", "home", "zip"),
-			write(OpAdd, tree.IntValue(1), "users", "u0", "home", "zip"),
+		for _, o := range []protocol.Operation{
+			write(protocol.OpPut, parse(`{"name":"Bob","home":{"city":"Rome","zip":2},"tags":["c","d"]}`), "users", "u0"),
+			write(protocol.OpPut, parse(`{"name":"Bobby","home":{"city":"Ys","zip":2},"tags":["c","d"]}`), "users", "u0"),
+			write(protocol.OpPut, parse(`{"nick":"Bob","work":{"city":"Rome","zip":2},"tags":["c","d"]}`), "users", "u0"),
+			write(protocol.OpPut, parse(`{"city":"Paris"}`), "users", "u0", "home"),
+			write(protocol.OpSet, parse(`{"home":{"city":"Ys"},"tags":[]}`), "users", "u0"),
+			write(protocol.OpSet, parse(`["long"]`), "users", "u0", "tags"),
+			write(protocol.OpSet, parse(`"c"`), "users", "u0", "tags", "1"),
+			write(protocol.OpSet, tree.Value{}, "users", "u0", "home", "zip"),
+			write(protocol.OpAdd, tree.IntValue(1), "users", "u0", "home", "zip"),
 		} {
-			if g := d.State().MemoryDelta(Transaction{Operations: []Operation{o}}); g.Alone > 0 {
+			if g := d.State().MemoryDelta(protocol.Transaction{Operations: []protocol.Operation{o}}); g.Alone > 0 {
 				t.Errorf("among %d records, %v of %v at %v is charged %+v", records, o.Kind, o.Value, o.Path, g)
 			}
 		}
@@ -142,19 +147,19 @@ func TestOverwritingANestedRecordNeedsNoRoom(t *testing.T) {
 
 // The removal frees less than the unpacking of either wide item would add.
 func TestConsumerThatEnlargesAWideItemNeedsNoRoom(t *testing.T) {
-	d := newDriver(t, KnownLevel)
-	d.must(write(OpSet, counters(40), "map"), write(OpSet, nulls(50), "list"), write(OpSet, text(500), "task"))
+	d := newDriver(t, protocol.KnownLevel)
+	d.must(write(protocol.OpSet, counters(40), "map"), write(protocol.OpSet, nulls(50), "list"), write(protocol.OpSet, text(500), "task"))
 	one := tree.IntValue(1)
-	for _, operations := range [][]Operation{
-		{deletion("task"), write(OpAdd, one, "map", "new")},
-		{deletion("task"), write(OpMax, one, "map", "new")},
-		{deletion("task"), write(OpCreate, one, "map")},
-		{deletion("task"), write(OpSet, one, "map", "new"), write(OpAdd, one, "map", "c1")},
-		{deletion("task"), write(OpAppend, one, "list")},
-		{deletion("task"), write(OpUnion, tree.ArrayValue(one), "list")},
-		{deletion("task"), write(OpRemoveAt, one, "list"), write(OpAppend, one, "list")},
+	for _, operations := range [][]protocol.Operation{
+		{deletion("task"), write(protocol.OpAdd, one, "map", "new")},
+		{deletion("task"), write(protocol.OpMax, one, "map", "new")},
+		{deletion("task"), write(protocol.OpCreate, one, "map")},
+		{deletion("task"), write(protocol.OpSet, one, "map", "new"), write(protocol.OpAdd, one, "map", "c1")},
+		{deletion("task"), write(protocol.OpAppend, one, "list")},
+		{deletion("task"), write(protocol.OpUnion, tree.ArrayValue(one), "list")},
+		{deletion("task"), write(protocol.OpRemoveAt, one, "list"), write(protocol.OpAppend, one, "list")},
 	} {
-		if g := d.State().MemoryDelta(Transaction{Operations: operations}); g.Alone > 0 {
+		if g := d.State().MemoryDelta(protocol.Transaction{Operations: operations}); g.Alone > 0 {
 			t.Errorf("%v is charged %+v", operations, g)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -30,13 +31,13 @@ type modelLifetime struct {
 	ticked     bool
 	owners     map[string]uint64
 	dependents map[string]uint64
-	leave      []Operation
+	leave      []protocol.Operation
 }
 
 type modelEnd struct {
 	of         *modelLifetime
 	dependents map[string]uint64
-	leave      []Operation
+	leave      []protocol.Operation
 }
 
 func (l modelLifetimes) clone() modelLifetimes {
@@ -73,40 +74,40 @@ func (m *model) lifetimeAt(path tree.Path) *modelLifetime {
 }
 
 // operateLifetime applies a lifetime operation.
-func (m *model) operateLifetime(o Operation) Code {
+func (m *model) operateLifetime(o protocol.Operation) protocol.Code {
 	if len(o.Path) == 0 {
 		o.Path = m.written
 	}
 	switch {
 	case len(o.Path) == 0:
-		return CodeInvalid
+		return protocol.CodeInvalid
 	case !m.has(o.Path):
-		return CodeNotFound
-	case o.Kind == OpKeepWhile && o.Keeper.Equal(o.Path):
-		return CodeInvalid
-	case o.Kind == OpKeepWhile && !m.has(o.Keeper):
-		return CodeNotFound
+		return protocol.CodeNotFound
+	case o.Kind == protocol.OpKeepWhile && o.Keeper.Equal(o.Path):
+		return protocol.CodeInvalid
+	case o.Kind == protocol.OpKeepWhile && !m.has(o.Keeper):
+		return protocol.CodeNotFound
 	}
 	m.written = o.Path
-	if o.Kind == OpKeepWhile {
+	if o.Kind == protocol.OpKeepWhile {
 		m.lifetimeAt(o.Path) // ending a stale record here may delete the owner's record
 		m.addOwner(o.Path, m.lifetimeAt(o.Keeper))
-		return CodeOK
+		return protocol.CodeOK
 	}
 	item := m.lifetimeAt(o.Path)
 	switch o.Kind {
-	case OpExpire:
+	case protocol.OpExpire:
 		item.grant(uint64(o.Value.Int()))
-	case OpPersist:
+	case protocol.OpPersist:
 		item.ttl = 0
 		m.release(item, "")
-	case OpEphemeral:
+	case protocol.OpEphemeral:
 		m.keepBySession(item, uint64(o.Value.Int()))
-	case OpOnLeave:
+	case protocol.OpOnLeave:
 		item.leave = o.Leave
 	}
 	m.prune(item)
-	return CodeOK
+	return protocol.CodeOK
 }
 
 func (l *modelLifetime) grant(ttl uint64) { l.ttl, l.due, l.ticked = ttl, 0, false }
@@ -166,10 +167,10 @@ func (m *model) end(l *modelLifetime) {
 
 // endRemoved ends the lifetimes of items that o removed, if they have dependents or on-leave
 // operations or were created in the current change. It visits a merged object field by field.
-func (m *model) endRemoved(o Operation) {
-	if o.Value.Kind() == tree.Object && (o.Kind == OpSet || o.Kind == OpUpdate) {
+func (m *model) endRemoved(o protocol.Operation) {
+	if o.Value.Kind() == tree.Object && (o.Kind == protocol.OpSet || o.Kind == protocol.OpUpdate) {
 		for key, member := range o.Value.Members() {
-			m.endRemoved(Operation{Kind: o.Kind, Path: o.Path.Child(key), Value: member})
+			m.endRemoved(protocol.Operation{Kind: o.Kind, Path: o.Path.Child(key), Value: member})
 		}
 		return
 	}
@@ -210,14 +211,14 @@ func (m *model) cascade() {
 func (m *model) expel(l *modelLifetime) {
 	if l.path != nil && m.alive(l) {
 		m.put(with(m.root, l.path, nil, true))
-		m.endRemoved(Operation{Kind: OpRemove, Path: l.path})
+		m.endRemoved(protocol.Operation{Kind: protocol.OpRemove, Path: l.path})
 	}
 }
 
-func (m *model) runOnLeave(operations []Operation) {
+func (m *model) runOnLeave(operations []protocol.Operation) {
 	work := m.clone()
 	for _, o := range operations {
-		if _, code := work.operate(o); code != CodeOK {
+		if _, code := work.operate(o); code != protocol.CodeOK {
 			// Generated keys are not reused after a rollback.
 			m.created, m.written = work.created, work.written
 			return
@@ -262,10 +263,10 @@ func (m *model) tick(elapsed uint64) {
 }
 
 // refresh renews a session's lease.
-func (m *model) refresh(session uint64) Code {
+func (m *model) refresh(session uint64) protocol.Code {
 	held := m.lives.of[sessionKey(session)]
 	if held == nil {
-		return CodeNotFound
+		return protocol.CodeNotFound
 	}
 	keys := slices.Sorted(maps.Keys(held.dependents))
 	for _, key := range keys[:min(len(keys), maxStaleChecks)] {
@@ -274,10 +275,10 @@ func (m *model) refresh(session uint64) Code {
 		}
 	}
 	if m.lives.of[held.key] == nil {
-		return CodeNotFound
+		return protocol.CodeNotFound
 	}
 	held.grant(held.ttl)
-	return CodeOK
+	return protocol.CodeOK
 }
 
 // leave revokes a session's lease.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -50,7 +51,7 @@ func (s stamps) clone() stamps {
 
 type modelSession struct {
 	floor   uint64
-	answers map[uint64]Answer
+	answers map[uint64]protocol.Answer
 }
 
 func newModel() *model {
@@ -63,36 +64,36 @@ func newModel() *model {
 }
 
 // answer returns the result that the machine must return for a command.
-func (m *model) answer(data []byte, index uint64) Answer {
-	command, err := DecodeCommand(data)
+func (m *model) answer(data []byte, index uint64) protocol.Answer {
+	command, err := protocol.DecodeCommand(data)
 	if err != nil {
-		return Answer{Code: codeOf(err), Revision: m.revision}
+		return protocol.Answer{Code: protocol.CodeOf(err), Revision: m.revision}
 	}
 	h := command.Header
 	s := m.sessions[h.Session]
 	switch {
-	case command.Kind == KindOpenSession:
-		m.last = max(m.last+1, index*sessionsPerEntry)
-		m.sessions[m.last] = &modelSession{floor: 1, answers: map[uint64]Answer{}}
-		return Answer{Revision: m.revision, Detail: m.last}
-	case command.Kind == KindTick:
+	case command.Kind == protocol.KindOpenSession:
+		m.last = max(m.last+1, index*protocol.SessionsPerEntry)
+		m.sessions[m.last] = &modelSession{floor: 1, answers: map[uint64]protocol.Answer{}}
+		return protocol.Answer{Revision: m.revision, Detail: m.last}
+	case command.Kind == protocol.KindTick:
 		m.tick(command.Elapsed)
-		return Answer{Revision: m.revision}
-	case command.Kind == KindRefresh:
-		return Answer{Code: m.refresh(h.Session), Revision: m.revision}
-	case command.Kind == KindLeave:
+		return protocol.Answer{Revision: m.revision}
+	case command.Kind == protocol.KindRefresh:
+		return protocol.Answer{Code: m.refresh(h.Session), Revision: m.revision}
+	case command.Kind == protocol.KindLeave:
 		m.leave(h.Session)
-		return Answer{Revision: m.revision}
+		return protocol.Answer{Revision: m.revision}
 	case s == nil:
-		return Answer{Code: CodeUnknownSession, Revision: m.revision}
-	case command.Kind == KindResolve:
+		return protocol.Answer{Code: protocol.CodeUnknownSession, Revision: m.revision}
+	case command.Kind == protocol.KindResolve:
 		return m.resolve(s, h)
-	case h.Floor < 1 || h.Floor > h.Sequence || h.Sequence >= h.Floor+MaxWindow:
-		return Answer{Code: CodeInvalid, Revision: m.revision}
+	case h.Floor < 1 || h.Floor > h.Sequence || h.Sequence >= h.Floor+protocol.MaxWindow:
+		return protocol.Answer{Code: protocol.CodeInvalid, Revision: m.revision}
 	}
 	s.floor = max(s.floor, h.Floor)
 	if h.Sequence < s.floor {
-		return Answer{Code: CodeAnswered, Revision: m.revision}
+		return protocol.Answer{Code: protocol.CodeAnswered, Revision: m.revision}
 	}
 	if _, answered := s.answers[h.Sequence]; !answered {
 		s.answers[h.Sequence] = m.decide(command)
@@ -101,27 +102,27 @@ func (m *model) answer(data []byte, index uint64) Answer {
 }
 
 // resolve applies a KindResolve command.
-func (m *model) resolve(s *modelSession, h Header) Answer {
+func (m *model) resolve(s *modelSession, h protocol.Header) protocol.Answer {
 	switch {
 	case h.Floor != 0 || h.Sequence == 0:
-		return Answer{Code: CodeInvalid, Revision: m.revision}
-	case h.Sequence >= s.floor+MaxWindow:
-		return Answer{Code: CodeUnknownSession, Revision: m.revision}
+		return protocol.Answer{Code: protocol.CodeInvalid, Revision: m.revision}
+	case h.Sequence >= s.floor+protocol.MaxWindow:
+		return protocol.Answer{Code: protocol.CodeUnknownSession, Revision: m.revision}
 	case h.Sequence < s.floor:
-		return Answer{Code: CodeAnswered, Revision: m.revision}
+		return protocol.Answer{Code: protocol.CodeAnswered, Revision: m.revision}
 	}
 	if _, answered := s.answers[h.Sequence]; !answered {
-		s.answers[h.Sequence] = Answer{Code: CodeGivenUp, Revision: m.revision}
+		s.answers[h.Sequence] = protocol.Answer{Code: protocol.CodeGivenUp, Revision: m.revision}
 	}
 	return s.answers[h.Sequence]
 }
 
 // decide applies a command to a copy of the model, and keeps the copy on success.
-func (m *model) decide(command Command) Answer {
-	operations, answer := command.Operations, Answer{Revision: m.revision}
+func (m *model) decide(command protocol.Command) protocol.Answer {
+	operations, answer := command.Operations, protocol.Answer{Revision: m.revision}
 	for i, c := range command.Conditions {
 		code, detail := m.check(c)
-		if code == CodeOK {
+		if code == protocol.CodeOK {
 			continue
 		}
 		answer.At, answer.Detail = uint32(i+1), detail
@@ -136,10 +137,10 @@ func (m *model) decide(command Command) Answer {
 	work.session, work.created, work.written, work.changed = command.Header.Session, 0, nil, false
 	for i, o := range operations {
 		result, code := work.operate(o)
-		if code != CodeOK {
-			return Answer{Code: code, Revision: m.revision, At: uint32(len(command.Conditions) + i + 1), Else: answer.Else}
+		if code != protocol.CodeOK {
+			return protocol.Answer{Code: code, Revision: m.revision, At: uint32(len(command.Conditions) + i + 1), Else: answer.Else}
 		}
-		answer.addResult(i, result)
+		answer.AddResult(i, result)
 	}
 	work.cascade()
 	work.commit()
@@ -168,36 +169,36 @@ func (m *model) put(root map[string]any) {
 }
 
 // operate applies one operation.
-func (m *model) operate(o Operation) (tree.Value, Code) {
+func (m *model) operate(o protocol.Operation) (tree.Value, protocol.Code) {
 	var result tree.Value
-	if o.Kind >= OpExpire {
+	if o.Kind >= protocol.OpExpire {
 		return result, m.operateLifetime(o)
 	}
-	if o.Kind == OpCreate {
-		o = Operation{Kind: OpInsert, Path: o.Path.Child(fmt.Sprintf("%016d-%04d", m.revision+1, m.created)), Value: o.Value}
+	if o.Kind == protocol.OpCreate {
+		o = protocol.Operation{Kind: protocol.OpInsert, Path: o.Path.Child(fmt.Sprintf("%016d-%04d", m.revision+1, m.created)), Value: o.Value}
 		result = tree.StringValue(o.Path[len(o.Path)-1])
 		m.created++
 	}
 	numeric := isNumeric(o.Kind)
 	o, code := computed(m.root, o)
-	if code != CodeOK {
+	if code != protocol.CodeOK {
 		return tree.Value{}, code
 	}
 	if numeric {
 		result = o.Value
 	}
 	after, code := operated(m.root, o)
-	if code != CodeOK {
+	if code != protocol.CodeOK {
 		return tree.Value{}, code
 	}
 	m.put(after)
 	m.written = o.Path
 	m.endRemoved(o)
-	return result, CodeOK
+	return result, protocol.CodeOK
 }
 
-func (m *model) check(c Condition) (Code, uint64) {
-	path := c.at()
+func (m *model) check(c protocol.Condition) (protocol.Code, uint64) {
+	path := c.At()
 	value, exists := lookup(m.root, path)
 	key := pathKey(path)
 	newest, holds := m.stamps.newest[key], true
@@ -205,46 +206,48 @@ func (m *model) check(c Condition) (Code, uint64) {
 		newest = 0
 	}
 	switch c.Kind {
-	case CondMissing:
+	case protocol.CondMissing:
 		if exists {
-			return CodeExists, newest
+			return protocol.CodeExists, newest
 		}
-		return CodeOK, 0
-	case CondResult:
+		return protocol.CodeOK, 0
+	case protocol.CondResult:
 		result, _ := tree.ValueOf(value)
-		if SumResult(result, exists) != c.Sum {
-			return CodeConflict, newest
+		if protocol.SumResult(result, exists) != c.Sum {
+			return protocol.CodeConflict, newest
 		}
-		return CodeOK, 0
-	case CondUnmodified:
+		return protocol.CodeOK, 0
+	case protocol.CondUnmodified:
 		holds = newest <= c.Revision && c.Revision <= m.revision
-	case CondItemUnmodified:
+	case protocol.CondItemUnmodified:
 		holds = m.stamps.modified[key] <= c.Revision && c.Revision <= m.revision
-	case CondHeld:
+	case protocol.CondHeld:
 		holds = m.stamps.created[key] == c.Revision
-	case CondEquals:
+	case protocol.CondEquals:
 		holds = reflect.DeepEqual(value, c.Value.Any())
 	}
 	switch {
 	case !exists:
-		return CodeNotFound, 0
+		return protocol.CodeNotFound, 0
 	case !holds:
-		return CodeConflict, newest
+		return protocol.CodeConflict, newest
 	}
-	return CodeOK, 0
+	return protocol.CodeOK, 0
 }
 
-func isNumeric(kind OperationKind) bool { return kind == OpAdd || kind == OpMin || kind == OpMax }
+func isNumeric(kind protocol.OperationKind) bool {
+	return kind == protocol.OpAdd || kind == protocol.OpMin || kind == protocol.OpMax
+}
 
 // computed converts a numeric operation to the equivalent set operation.
-func computed(root map[string]any, o Operation) (Operation, Code) {
+func computed(root map[string]any, o protocol.Operation) (protocol.Operation, protocol.Code) {
 	if !isNumeric(o.Kind) || len(o.Path) == 0 {
-		return o, CodeOK
+		return o, protocol.CodeOK
 	}
 	old, exists := lookup(root, o.Path)
-	set := Operation{Kind: OpSet, Path: o.Path, Value: o.Value}
+	set := protocol.Operation{Kind: protocol.OpSet, Path: o.Path, Value: o.Value}
 	if !exists {
-		return set, CodeOK
+		return set, protocol.CodeOK
 	}
 	f, isFloat := old.(float64)
 	i, isInt := old.(int64)
@@ -252,44 +255,44 @@ func computed(root map[string]any, o Operation) (Operation, Code) {
 	case int64:
 		switch {
 		case isInt:
-			set.Value = tree.IntValue(map[OperationKind]int64{OpAdd: i + given, OpMin: min(i, given), OpMax: max(i, given)}[o.Kind])
-			return set, CodeOK
+			set.Value = tree.IntValue(map[protocol.OperationKind]int64{protocol.OpAdd: i + given, protocol.OpMin: min(i, given), protocol.OpMax: max(i, given)}[o.Kind])
+			return set, protocol.CodeOK
 		case isFloat:
-			return floated(set, o.Kind, f, float64(given)), CodeOK
+			return floated(set, o.Kind, f, float64(given)), protocol.CodeOK
 		}
 	case float64:
 		if isFloat {
-			return floated(set, o.Kind, f, given), CodeOK
+			return floated(set, o.Kind, f, given), protocol.CodeOK
 		}
 	}
-	return Operation{}, CodeWrongKind
+	return protocol.Operation{}, protocol.CodeWrongKind
 }
 
-func floated(set Operation, kind OperationKind, a, b float64) Operation {
-	set.Value = tree.FloatValue(map[OperationKind]float64{OpAdd: a + b, OpMin: min(a, b), OpMax: max(a, b)}[kind])
+func floated(set protocol.Operation, kind protocol.OperationKind, a, b float64) protocol.Operation {
+	set.Value = tree.FloatValue(map[protocol.OperationKind]float64{protocol.OpAdd: a + b, protocol.OpMin: min(a, b), protocol.OpMax: max(a, b)}[kind])
 	return set
 }
 
 // operated returns root after an operation.
-func operated(root map[string]any, o Operation) (map[string]any, Code) {
+func operated(root map[string]any, o protocol.Operation) (map[string]any, protocol.Code) {
 	old, exists := lookup(root, o.Path)
 	value := o.Value.Any()
 	_, isObject := value.(map[string]any)
 	switch {
 	case len(o.Path) == 0 && !isObject:
-		return nil, CodeInvalid
-	case o.Kind == OpInsert && exists:
-		return nil, CodeExists
-	case !exists && (o.Kind == OpUpdate || o.Kind == OpReplace || o.Kind == OpRemove):
-		return nil, CodeNotFound
-	case o.Kind == OpRemove || o.Kind == OpDelete && exists:
-		return with(root, o.Path, nil, true), CodeOK
-	case o.Kind == OpDelete:
-		return root, CodeOK
-	case o.Kind != OpReplace:
+		return nil, protocol.CodeInvalid
+	case o.Kind == protocol.OpInsert && exists:
+		return nil, protocol.CodeExists
+	case !exists && (o.Kind == protocol.OpUpdate || o.Kind == protocol.OpReplace || o.Kind == protocol.OpRemove):
+		return nil, protocol.CodeNotFound
+	case o.Kind == protocol.OpRemove || o.Kind == protocol.OpDelete && exists:
+		return with(root, o.Path, nil, true), protocol.CodeOK
+	case o.Kind == protocol.OpDelete:
+		return root, protocol.CodeOK
+	case o.Kind != protocol.OpReplace:
 		value = merged(old, value)
 	}
-	return with(root, o.Path, value, false), CodeOK
+	return with(root, o.Path, value, false), protocol.CodeOK
 }
 
 // merged returns the result of merging value into old.
@@ -415,7 +418,7 @@ func TestMachineMatchesTheModel(t *testing.T) {
 
 func compareEntry(t *testing.T, machine *Machine, want *model, log *raft.Log) {
 	t.Helper()
-	commands, err := DecodeEntry(log.Data)
+	commands, err := protocol.DecodeEntry(log.Data)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,11 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // afterRestores returns a state at the given level that has recorded the origins of backups.
-func afterRestores(level Level, backups ...Backup) State {
+func afterRestores(level protocol.Level, backups ...Backup) State {
 	d := State{Tree: tree.New(), Lives: tree.New(), Settings: tree.New(), Level: level}.draft()
 	d.writeSetting(tree.Path{settingLevel}, tree.IntValue(int64(level)))
 	for _, b := range backups {
@@ -22,7 +23,7 @@ func TestStateKeepsABoundedNumberOfOriginsFromLevel5(t *testing.T) {
 	for i := range uint64(100) {
 		backups = append(backups, Backup{Cluster: "c", Taken: i})
 	}
-	for level, oldest := range map[Level]uint64{4: 99, 5: 99 - maxAncestors} {
+	for level, oldest := range map[protocol.Level]uint64{4: 99, 5: 99 - maxAncestors} {
 		state := afterRestores(level, backups...)
 		heir := afterRestores(5, Backup{Cluster: state.Descendant("heir")})
 		for taken := range uint64(101) {

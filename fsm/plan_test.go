@@ -7,13 +7,14 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // vocabulary is the set of values and operation kinds from which a log is generated.
 type vocabulary struct {
 	values []string
-	kinds  []OperationKind
+	kinds  []protocol.OperationKind
 }
 
 var (
@@ -21,18 +22,18 @@ var (
 	planPaths = []string{"", "a", "a", "b", "a.a", "a.b", "b.a", "a.a.a", "c"}
 
 	// plain has no arrays, which the model does not support.
-	plain = vocabulary{plainValues, []OperationKind{
-		OpSet, OpInsert, OpUpdate, OpReplace, OpRemove, OpDelete, OpAdd, OpMin, OpMax, OpCreate, OpExpire, OpExpire, OpPersist,
-		OpKeepWhile, OpKeepWhile, OpEphemeral, OpOnLeave,
+	plain = vocabulary{plainValues, []protocol.OperationKind{
+		protocol.OpSet, protocol.OpInsert, protocol.OpUpdate, protocol.OpReplace, protocol.OpRemove, protocol.OpDelete, protocol.OpAdd, protocol.OpMin, protocol.OpMax, protocol.OpCreate, protocol.OpExpire, protocol.OpExpire, protocol.OpPersist,
+		protocol.OpKeepWhile, protocol.OpKeepWhile, protocol.OpEphemeral, protocol.OpOnLeave,
 	}}
 	// living consists mostly of lifetime operations.
-	living = vocabulary{plainValues, []OperationKind{
-		OpInsert, OpInsert, OpSet, OpReplace, OpRemove, OpDelete, OpDelete, OpCreate,
-		OpExpire, OpPersist, OpKeepWhile, OpKeepWhile, OpKeepWhile, OpEphemeral, OpOnLeave,
+	living = vocabulary{plainValues, []protocol.OperationKind{
+		protocol.OpInsert, protocol.OpInsert, protocol.OpSet, protocol.OpReplace, protocol.OpRemove, protocol.OpDelete, protocol.OpDelete, protocol.OpCreate,
+		protocol.OpExpire, protocol.OpPersist, protocol.OpKeepWhile, protocol.OpKeepWhile, protocol.OpKeepWhile, protocol.OpEphemeral, protocol.OpOnLeave,
 	}}
 	// bounded consists mostly of quotas and of writes that grow the tree.
-	bounded    = vocabulary{allValues, []OperationKind{OpQuota, OpSet, OpInsert, OpUpdate, OpReplace, OpAppend, OpUnion, OpCreate, OpAdd, OpDelete}}
-	everything = vocabulary{allValues, append([]OperationKind{OpAppend, OpUnion, OpDifference, OpQuota}, plain.kinds...)}
+	bounded    = vocabulary{allValues, []protocol.OperationKind{protocol.OpQuota, protocol.OpSet, protocol.OpInsert, protocol.OpUpdate, protocol.OpReplace, protocol.OpAppend, protocol.OpUnion, protocol.OpCreate, protocol.OpAdd, protocol.OpDelete}}
+	everything = vocabulary{allValues, append([]protocol.OperationKind{protocol.OpAppend, protocol.OpUnion, protocol.OpDifference, protocol.OpQuota}, plain.kinds...)}
 
 	plainValues = []string{`1`, `2`, `"s"`, `null`, `{}`, `{"a":1}`, `{"b":{"a":2}}`, `{"a":{},"b":2}`, `{"c":{"c":{"c":3}}}`}
 
@@ -46,7 +47,7 @@ type plan struct {
 	t      testing.TB
 	input  []byte
 	values []tree.Value
-	kinds  []OperationKind
+	kinds  []protocol.OperationKind
 	paths  []tree.Path
 
 	logs     []*raft.Log
@@ -118,18 +119,18 @@ func (p *plan) command(index uint64) []byte {
 	case choice == 3:
 		return p.resolve()
 	case choice == 4:
-		return EncodeTick(uint64(100 * p.next(8)))
-	case choice == 6 && slices.Contains(p.kinds, OpQuota):
-		return EncodeRaise(1)
+		return protocol.EncodeTick(uint64(100 * p.next(8)))
+	case choice == 6 && slices.Contains(p.kinds, protocol.OpQuota):
+		return protocol.EncodeRaise(1)
 	case choice == 5:
-		kind := []Kind{KindRefresh, KindRefresh, KindLeave}[p.next(3)]
-		return AppendCommand(nil, kind, Header{Session: p.sessions[p.next(len(p.sessions))]}, nil)
+		kind := []protocol.Kind{protocol.KindRefresh, protocol.KindRefresh, protocol.KindLeave}[p.next(3)]
+		return protocol.AppendCommand(nil, kind, protocol.Header{Session: p.sessions[p.next(len(p.sessions))]}, nil)
 	}
 	return transactionCommand(p.header(), p.transaction())
 }
 
 func (p *plan) open(index uint64) []byte {
-	p.last = max(p.last+1, index*sessionsPerEntry)
+	p.last = max(p.last+1, index*protocol.SessionsPerEntry)
 	p.sessions = append(p.sessions, p.last)
 	return openCommand()
 }
@@ -137,16 +138,16 @@ func (p *plan) open(index uint64) []byte {
 // resolve returns a KindResolve for a past or future command.
 func (p *plan) resolve() []byte {
 	session := p.sessions[p.next(len(p.sessions))]
-	header := Header{Session: session, Sequence: uint64(p.next(int(p.sequences[session]) + 4))}
+	header := protocol.Header{Session: session, Sequence: uint64(p.next(int(p.sequences[session]) + 4))}
 	if p.next(8) == 0 {
 		header.Floor = 1
 	}
-	return AppendCommand(nil, KindResolve, header, nil)
+	return protocol.AppendCommand(nil, protocol.KindResolve, header, nil)
 }
 
 // retry repeats a command, unless that would open a session that the generator does not track.
 func (p *plan) retry(command []byte) []byte {
-	if Kind(command[0]) == KindOpenSession {
+	if protocol.Kind(command[0]) == protocol.KindOpenSession {
 		return p.damaged()
 	}
 	return command
@@ -163,13 +164,13 @@ func (p *plan) damaged() []byte {
 	return command
 }
 
-func (p *plan) header() Header {
+func (p *plan) header() protocol.Header {
 	if p.next(16) == 0 {
-		return Header{Session: uint64(p.next(3)), Sequence: 1, Floor: 1}
+		return protocol.Header{Session: uint64(p.next(3)), Sequence: 1, Floor: 1}
 	}
 	session := p.sessions[p.next(len(p.sessions))]
 	last := p.sequences[session]
-	header := Header{Session: session, Sequence: last + 1}
+	header := protocol.Header{Session: session, Sequence: last + 1}
 	switch p.next(8) {
 	case 0:
 		header.Sequence = uint64(p.next(int(last) + 1))
@@ -184,8 +185,8 @@ func (p *plan) header() Header {
 func (p *plan) path() tree.Path   { return p.paths[p.next(len(p.paths))] }
 func (p *plan) value() tree.Value { return p.values[p.next(len(p.values))] }
 
-func (p *plan) transaction() Transaction {
-	var t Transaction
+func (p *plan) transaction() protocol.Transaction {
+	var t protocol.Transaction
 	for range max(p.next(5)-2, 0) {
 		t.Conditions = append(t.Conditions, p.condition())
 	}
@@ -196,53 +197,53 @@ func (p *plan) transaction() Transaction {
 	return t
 }
 
-func (p *plan) condition() Condition {
-	c := Condition{Kind: ConditionKind(1 + p.next(7)), Path: p.path()}
+func (p *plan) condition() protocol.Condition {
+	c := protocol.Condition{Kind: protocol.ConditionKind(1 + p.next(7)), Path: p.path()}
 	switch {
 	case c.Kind.CarriesRevision():
 		c.Revision = uint64(p.next(1 + len(p.commands)/2))
-	case c.Kind == CondEquals:
+	case c.Kind == protocol.CondEquals:
 		c.Value = p.value()
-	case c.Kind == CondResult:
+	case c.Kind == protocol.CondResult:
 		c.Query, c.Path = tree.Subtree(c.Path), nil
-		c.Sum = SumResult(p.value(), p.next(4) > 0)
+		c.Sum = protocol.SumResult(p.value(), p.next(4) > 0)
 	}
 	return c
 }
 
-func (p *plan) operations() []Operation {
-	var operations []Operation
+func (p *plan) operations() []protocol.Operation {
+	var operations []protocol.Operation
 	for range max(p.next(6)-1, 1) {
 		operations = append(operations, p.operation())
 	}
 	// Some lifetime operations target the item that the previous operation wrote.
 	for i := 1; i < len(operations); i++ {
-		if operations[i].Kind >= OpExpire && p.next(2) == 0 {
+		if operations[i].Kind >= protocol.OpExpire && p.next(2) == 0 {
 			operations[i].Path = nil
 		}
 	}
 	return operations
 }
 
-func (p *plan) operation() Operation {
-	o := Operation{Kind: p.kinds[p.next(len(p.kinds))], Path: p.path()}
+func (p *plan) operation() protocol.Operation {
+	o := protocol.Operation{Kind: p.kinds[p.next(len(p.kinds))], Path: p.path()}
 	switch o.Kind {
-	case OpAdd, OpMin, OpMax:
+	case protocol.OpAdd, protocol.OpMin, protocol.OpMax:
 		o.Value = tree.IntValue(int64(p.next(5)) - 2)
 		if p.next(8) == 0 {
 			o.Value = tree.FloatValue(o.Value.Float() + 0.5)
 		}
-	case OpKeepWhile:
+	case protocol.OpKeepWhile:
 		o.Keeper = p.path()
-	case OpOnLeave:
+	case protocol.OpOnLeave:
 		for range p.next(4) {
 			o.Leave = append(o.Leave, p.plainOperation())
 		}
-	case OpExpire, OpEphemeral:
+	case protocol.OpExpire, protocol.OpEphemeral:
 		o.Value = tree.IntValue(int64(50 + 100*p.next(8)))
-	case OpUnion, OpDifference:
+	case protocol.OpUnion, protocol.OpDifference:
 		o.Value = tree.ArrayValue(p.value(), p.value())
-	case OpQuota:
+	case protocol.OpQuota:
 		o.Value = Quota{Items: uint64(p.next(20)), Bytes: uint64(30 * p.next(10)), Children: uint64(p.next(6))}.Value()
 	default:
 		if o.Kind.CarriesValue() {
@@ -253,11 +254,11 @@ func (p *plan) operation() Operation {
 }
 
 // plainOperation returns an operation that is usually valid as an on-leave operation.
-func (p *plan) plainOperation() Operation {
+func (p *plan) plainOperation() protocol.Operation {
 	for range 8 {
-		if o := p.operation(); o.Kind.allowedOnLeave() {
+		if o := p.operation(); o.Kind.AllowedOnLeave() {
 			return o
 		}
 	}
-	return Operation{Kind: OpDelete, Path: p.path()}
+	return protocol.Operation{Kind: protocol.OpDelete, Path: p.path()}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -22,49 +23,49 @@ import (
 // keep.go has the rule for queues and sequences.
 
 // checkProtection returns the reason why o must not be applied now, or nil. kept has the items that o leaves alone.
-func (d *Draft) checkProtection(o Operation, kept keptItems) error {
-	if d.level < ProtectLevel {
+func (d *Draft) checkProtection(o protocol.Operation, kept keptItems) error {
+	if d.level < protocol.ProtectLevel {
 		return nil
 	}
 	if o.OfWritten() {
 		o.Path = d.written
 	}
 	switch o.Kind {
-	case OpSet, OpUpdate, OpReplace, OpPut:
+	case protocol.OpSet, protocol.OpUpdate, protocol.OpReplace, protocol.OpPut:
 		if d.hasLeafOn(o.Path[:o.Protected]) {
-			return ErrProtected
+			return protocol.ErrProtected
 		}
-		if o.Kind == OpPut && d.hasLeafOn(o.Path[:len(o.Path)-1]) {
-			return ErrWrongKind
+		if o.Kind == protocol.OpPut && d.hasLeafOn(o.Path[:len(o.Path)-1]) {
+			return protocol.ErrWrongKind
 		}
 		return cmp.Or(d.checkRecipesSurvive(o, kept), d.checkSpared(o))
-	case OpRemove, OpDelete:
+	case protocol.OpRemove, protocol.OpDelete:
 		return d.checkSpared(o)
-	case OpExpire, OpEphemeral, OpKeepWhile, OpOnLeave, OpDeleteWhenEmpty:
+	case protocol.OpExpire, protocol.OpEphemeral, protocol.OpKeepWhile, protocol.OpOnLeave, protocol.OpDeleteWhenEmpty:
 		// A view has no lifetimes, so it cannot tell a renewal from a new one.
 		if !d.view && (d.inArray(o.Path) || d.inArray(o.Keeper)) && d.addsLifetime(o) {
-			return errInArray
+			return protocol.ErrInArray
 		}
-	case OpPersist:
+	case protocol.OpPersist:
 		return d.checkNotEntry(o.Path, int(o.Protected))
 	}
 	return nil
 }
 
-// checkNotEntry returns errRecipeInUse if the item at path is the entry of a recipe. depth is [Operation].Protected.
+// checkNotEntry returns ErrRecipeInUse if the item at path is the entry of a recipe. depth is [protocol.Operation].Protected.
 func (d *Draft) checkNotEntry(path tree.Path, depth int) error {
 	if depth >= len(path) {
 		return nil
 	}
 	parent := path[:len(path)-1]
 	recipe, _ := d.declarations().covering(parent)
-	named := recipe.Class != ClassData && len(recipe.Path) == depth
-	if !named && (recipe.Class != ClassLive || len(recipe.Path) < len(parent)) {
+	named := recipe.Class != protocol.ClassData && len(recipe.Path) == depth
+	if !named && (recipe.Class != protocol.ClassLive || len(recipe.Path) < len(parent)) {
 		return nil
 	}
 	_, record := findRecord(d.lifetimes.records(), path, true)
 	if (hasLease(record) || has(record, fieldOwners)) && d.alive(decodeLifetime(record)) {
-		return errRecipeInUse
+		return protocol.ErrRecipeInUse
 	}
 	return nil
 }
@@ -95,7 +96,7 @@ func (d *Draft) inArray(path tree.Path) bool {
 
 // addsLifetime reports whether the lifetime operation o would succeed, and do more than renew or replace
 // a rule that its item already has.
-func (d *Draft) addsLifetime(o Operation) bool {
+func (d *Draft) addsLifetime(o protocol.Operation) bool {
 	find := func(path tree.Path) (key string, record tree.Item, exists bool) {
 		item, exists := d.edit.Get(path)
 		key, record = findRecord(d.lifetimes.records(), path, true)
@@ -110,30 +111,30 @@ func (d *Draft) addsLifetime(o Operation) bool {
 	}
 	owners, _ := record.Child(fieldOwners)
 	switch o.Kind {
-	case OpExpire:
+	case protocol.OpExpire:
 		return !hasLease(record)
-	case OpEphemeral:
+	case protocol.OpEphemeral:
 		return owners.Position(sessionPrefix) == owners.Len() // the keys of sessions sort last
-	case OpKeepWhile:
+	case protocol.OpKeepWhile:
 		ownerKey, owner, exists := find(o.Keeper)
 		link, linked := owners.Child(ownerKey)
 		return exists && !(linked && owner.Exists() && uint64(link.Value().Int()) == decodeFields(owner).created)
-	case OpOnLeave:
+	case protocol.OpOnLeave:
 		return len(o.Leave) > 0 && !has(record, fieldOnLeave)
 	}
 	return decodeFields(record).empty != markedObject
 }
 
-// checkRecipesSurvive returns errRecipeInUse if the value of o would remove an entry of a live recipe at or below
+// checkRecipesSurvive returns ErrRecipeInUse if the value of o would remove an entry of a live recipe at or below
 // the path of o. It visits the declarations that Draft.dropDeclarations would.
-func (d *Draft) checkRecipesSurvive(o Operation, kept keptItems) error {
+func (d *Draft) checkRecipesSurvive(o protocol.Operation, kept keptItems) error {
 	for _, trie := range d.declarations().Children() {
 		node, depth := descend(trie, o.Path)
 		if !node.Exists() || depth < len(o.Path) {
 			continue
 		}
 		item, _ := d.edit.Get(o.Path)
-		err := d.checkEntriesSurvive(d.removed.extensible(o.Path), node, item, o.valueByKey(), o.merges(), kept)
+		err := d.checkEntriesSurvive(d.removed.extensible(o.Path), node, item, valueByKey(&o), merges(&o), kept)
 		if err != nil {
 			return err
 		}
@@ -142,7 +143,7 @@ func (d *Draft) checkRecipesSurvive(o Operation, kept keptItems) error {
 }
 
 // valueByKey returns the value of o. An array for the root becomes an object, because the root is merged by index.
-func (o *Operation) valueByKey() tree.Value {
+func valueByKey(o *protocol.Operation) tree.Value {
 	if len(o.Path) > 0 || o.Value.Kind() != tree.Array {
 		return o.Value
 	}
@@ -156,8 +157,8 @@ func (o *Operation) valueByKey() tree.Value {
 // checkEntriesSurvive is checkRecipesSurvive for one node of a trie, whose item at path gets value. Below the recipe's
 // path, node remains the recipe's leaf. It may write to the spare capacity of path.
 func (d *Draft) checkEntriesSurvive(path tree.Path, node, item tree.Item, value tree.Value, merged bool, kept keptItems) error {
-	err := d.cost.spend(lookupCost)
-	if err != nil || item.Len() == 0 || node.IsLeaf() && classOf(node) != ClassLive {
+	err := d.cost.spend(protocol.LookupCost)
+	if err != nil || item.Len() == 0 || node.IsLeaf() && classOf(node) != protocol.ClassLive {
 		return err
 	}
 	switch {
@@ -189,13 +190,13 @@ func (d *Draft) checkEntriesSurvive(path tree.Path, node, item tree.Item, value 
 	return err
 }
 
-// checkEntriesIn returns errRecipeInUse if value lacks a leased or owned descendant of item, which is at root,
+// checkEntriesIn returns ErrRecipeInUse if value lacks a leased or owned descendant of item, which is at root,
 // and that descendant is not kept.
 func (d *Draft) checkEntriesIn(root tree.Path, item tree.Item, value tree.Value, kept keptItems) error {
 	return d.checkRecords(root, item, func(path tree.Path, record tree.Item) error {
 		below := path[len(root):]
 		if (hasLease(record) || has(record, fieldOwners)) && !hasMember(value, below) && !kept.covers(below) && d.alive(decodeLifetime(record)) {
-			return errRecipeInUse
+			return protocol.ErrRecipeInUse
 		}
 		return nil
 	})

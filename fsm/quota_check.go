@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -11,12 +12,12 @@ import (
 // command walks the trie along its own path, so a write outside every quota stops
 // at the first key.
 type quotaNode struct {
-	all     []PathQuota
+	all     []protocol.PathQuota
 	beneath map[string]*quotaNode
 }
 
 // newQuotaNode builds the trie for quotas whose paths share their first depth keys.
-func newQuotaNode(all []PathQuota, depth int) *quotaNode {
+func newQuotaNode(all []protocol.PathQuota, depth int) *quotaNode {
 	node := &quotaNode{all: all, beneath: make(map[string]*quotaNode)}
 	for rest := all; len(rest) > 0; {
 		if len(rest[0].Path) == depth {
@@ -33,7 +34,7 @@ func newQuotaNode(all []PathQuota, depth int) *quotaNode {
 }
 
 // own returns the quota at the node's own path, which has depth keys, or nil.
-func (n *quotaNode) own(depth int) []PathQuota {
+func (n *quotaNode) own(depth int) []protocol.PathQuota {
 	if len(n.all) > 0 && len(n.all[0].Path) == depth {
 		return n.all[:1]
 	}
@@ -41,7 +42,7 @@ func (n *quotaNode) own(depth int) []PathQuota {
 }
 
 // at returns the quota at path below the root n, or nil.
-func (n *quotaNode) at(path tree.Path) []PathQuota {
+func (n *quotaNode) at(path tree.Path) []protocol.PathQuota {
 	for _, key := range path {
 		n = n.beneath[key]
 		if n == nil {
@@ -53,8 +54,8 @@ func (n *quotaNode) at(path tree.Path) []PathQuota {
 
 // affected iterates over the quotas that a write to path can exceed: those at its
 // ancestors, at path and below it.
-func (n *quotaNode) affected(path tree.Path) iter.Seq[PathQuota] {
-	return func(yield func(PathQuota) bool) {
+func (n *quotaNode) affected(path tree.Path) iter.Seq[protocol.PathQuota] {
+	return func(yield func(protocol.PathQuota) bool) {
 		node := n
 		for depth, key := range path {
 			for _, quota := range node.own(depth) {
@@ -82,15 +83,15 @@ const growthPerByte = 32
 // affectedQuotas iterates over the quotas that the operations can exceed, possibly with
 // repeats. After more than MaxQuotas it yields every quota once and stops, which
 // bounds the work.
-func (d *Draft) affectedQuotas(operations []Operation) iter.Seq[PathQuota] {
-	return func(yield func(PathQuota) bool) {
+func (d *Draft) affectedQuotas(operations []protocol.Operation) iter.Seq[protocol.PathQuota] {
+	return func(yield func(protocol.PathQuota) bool) {
 		root, visited := d.currentRules().quotas, 0
 		for _, operation := range operations {
 			if visited > MaxQuotas {
 				slices.Values(root.all)(yield)
 				return
 			}
-			if !operation.Kind.grows() {
+			if !operation.Kind.Grows() {
 				continue
 			}
 			for quota := range root.affected(operation.Path) {
@@ -105,8 +106,8 @@ func (d *Draft) affectedQuotas(operations []Operation) iter.Seq[PathQuota] {
 // nearQuota reports whether the operations might exceed a quota. If every affected
 // quota has enough headroom for any command of this size, the check after applying
 // is skipped.
-func (d *Draft) nearQuota(operations []Operation) bool {
-	if slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind == OpQuota }) {
+func (d *Draft) nearQuota(operations []protocol.Operation) bool {
+	if slices.ContainsFunc(operations, func(o protocol.Operation) bool { return o.Kind == protocol.OpQuota }) {
 		return true
 	}
 	growth := uint64(d.size) * growthPerByte
@@ -118,17 +119,17 @@ func (d *Draft) nearQuota(operations []Operation) bool {
 	}
 	for quota := range d.affectedQuotas(operations) {
 		item, _ := d.edit.Get(quota.Path)
-		if quota.exceeded(UsageOf(item), growth) {
+		if exceededLimit(quota.Quota, UsageOf(item), growth) {
 			return true
 		}
 	}
 	return false
 }
 
-// exceeded reports whether usage plus growth exceeds any limit.
-func (q Quota) exceeded(usage Usage, growth uint64) bool {
-	now := usage.fields()
-	for i, limit := range Usage(q).fields() {
+// exceededLimit reports whether usage plus growth exceeds any limit.
+func exceededLimit(q Quota, usage Usage, growth uint64) bool {
+	now := usage.Fields()
+	for i, limit := range Usage(q).Fields() {
 		if limit > 0 && now[i]+growth > limit {
 			return true
 		}
@@ -138,11 +139,11 @@ func (q Quota) exceeded(usage Usage, growth uint64) bool {
 
 // overQuota returns the first quota that is now exceeded in a measure that the operations
 // increased, or nil. It skips the quotas that excused accepts, unless that is nil.
-func (d *Draft) overQuota(operations []Operation, before tree.Mark, excused excuse) *QuotaError {
+func (d *Draft) overQuota(operations []protocol.Operation, before tree.Mark, excused excuse) *QuotaError {
 	for quota := range d.affectedQuotas(operations) {
 		d.cost.charge(pathCost(quota.Path))
 		item, _ := d.edit.Get(quota.Path)
-		if !quota.exceeded(UsageOf(item), 0) {
+		if !exceededLimit(quota.Quota, UsageOf(item), 0) {
 			continue
 		}
 		over := d.unexcused(quota, item, before, excused)
@@ -154,11 +155,11 @@ func (d *Draft) overQuota(operations []Operation, before tree.Mark, excused excu
 }
 
 // unexcused returns an error if item, which is at the quota's path, has grown beyond it without an excuse.
-func (d *Draft) unexcused(quota PathQuota, item tree.Item, before tree.Mark, excused excuse) *QuotaError {
+func (d *Draft) unexcused(quota protocol.PathQuota, item tree.Item, before tree.Mark, excused excuse) *QuotaError {
 	previous, _ := before.Get(quota.Path)
-	over := quota.violated(UsageOf(item), UsageOf(previous))
+	over := violatedQuota(quota, UsageOf(item), UsageOf(previous))
 	if over == nil && excused != nil && d.addsSpare() {
-		over = quota.violated(UsageOf(item), Usage{})
+		over = violatedQuota(quota, UsageOf(item), Usage{})
 	}
 	if over != nil && excused != nil && excused(quota, UsageOf(previous), UsageOf(item)) {
 		return nil
@@ -166,13 +167,13 @@ func (d *Draft) unexcused(quota PathQuota, item tree.Item, before tree.Mark, exc
 	return over
 }
 
-// violated returns an error for the first measure in which usage exceeds both q and the previous
+// violatedQuota returns an error for the first measure in which usage exceeds both q and the previous
 // usage, or nil.
-func (q PathQuota) violated(usage, previous Usage) *QuotaError {
-	now, then := usage.fields(), previous.fields()
-	for i, limit := range Usage(q.Quota).fields() {
+func violatedQuota(q protocol.PathQuota, usage, previous Usage) *QuotaError {
+	now, then := usage.Fields(), previous.Fields()
+	for i, limit := range Usage(q.Quota).Fields() {
 		if limit > 0 && now[i] > limit && now[i] > then[i] {
-			return &QuotaError{Path: q.Path, What: quotaFields[i], Would: now[i], Limit: limit}
+			return &QuotaError{Path: q.Path, What: protocol.QuotaFields[i], Would: now[i], Limit: limit}
 		}
 	}
 	return nil
@@ -187,7 +188,7 @@ func (s State) CheckQuotas(t *tree.Tree, path tree.Path) error {
 	}
 	old, existed := s.Tree.Get(path)
 	next, exists := t.Get(path)
-	violated := func(quota PathQuota) *QuotaError {
+	violated := func(quota protocol.PathQuota) *QuotaError {
 		item, _ := s.Tree.Get(quota.Path)
 		usage := UsageOf(item)
 		if quota.Path.HasPrefix(path) {
@@ -202,7 +203,7 @@ func (s State) CheckQuotas(t *tree.Tree, path tree.Path) error {
 				}
 			}
 		}
-		return quota.violated(usage, UsageOf(item))
+		return violatedQuota(quota, usage, UsageOf(item))
 	}
 	rules, free := s.parsedRules(), new(meter)
 	for _, quota := range rules.quotas.all {
@@ -212,8 +213,8 @@ func (s State) CheckQuotas(t *tree.Tree, path tree.Path) error {
 		}
 	}
 	var err error
-	w := matchWalk{free, func(pattern PathQuota, at tree.Path, _ tree.Item) bool {
-		over := violated(PathQuota{Path: at, Quota: pattern.Quota})
+	w := matchWalk{free, func(pattern protocol.PathQuota, at tree.Path, _ tree.Item) bool {
+		over := violated(protocol.PathQuota{Path: at, Quota: pattern.Quota})
 		if over != nil && rules.governs(pattern, at, free) {
 			over.Path, err = slices.Clone(at), over
 		}

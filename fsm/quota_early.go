@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -14,13 +15,13 @@ const earlyCost = 1 << 20
 // be applied to find out. It examines only the last operation that writes the tree, because no
 // later operation can remove that value. QuotaError.Would is then a lower bound.
 //
-// Below costLevel it returns only the exact error that applying the operations would produce, so
+// Below CostLevel it returns only the exact error that applying the operations would produce, so
 // that an old log with such a command replays identically and in little memory.
-func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
-	if d.cost.spent < earlyCost || slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind == OpQuota }) {
+func (d *Draft) certainlyOverQuota(operations []protocol.Operation) *QuotaError {
+	if d.cost.spent < earlyCost || slices.ContainsFunc(operations, func(o protocol.Operation) bool { return o.Kind == protocol.OpQuota }) {
 		return nil
 	}
-	writes := slices.DeleteFunc(slices.Clone(operations), func(o Operation) bool { return operationKinds[o.Kind].lifetime || o.Kind == OpDeclare })
+	writes := slices.DeleteFunc(slices.Clone(operations), func(o protocol.Operation) bool { return o.Kind.SetsLifetime() || o.Kind == protocol.OpDeclare })
 	if len(writes) == 0 {
 		return nil
 	}
@@ -31,10 +32,10 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 	}
 	depth := tree.MaxDepth
 	switch {
-	case o.Kind == OpCreate, o.Kind == OpAppend && (!exists || target.Kind() == tree.Array):
+	case o.Kind == protocol.OpCreate, o.Kind == protocol.OpAppend && (!exists || target.Kind() == tree.Array):
 		depth = len(o.Path) // the new key is unknown, so skip quotas below the parent
-		o.Path, target = o.valuePath(), tree.Item{}
-	case o.Kind == OpSet, o.Kind == OpPut, o.Kind == OpInsert && !exists, (o.Kind == OpUpdate || o.Kind == OpReplace) && exists:
+		o.Path, target = o.ValuePath(), tree.Item{}
+	case o.Kind == protocol.OpSet, o.Kind == protocol.OpPut, o.Kind == protocol.OpInsert && !exists, (o.Kind == protocol.OpUpdate || o.Kind == protocol.OpReplace) && exists:
 	default:
 		return nil
 	}
@@ -57,8 +58,8 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 				least.Bytes = uint64(whole.Bytes) // a leaf on the path may be overwritten
 			}
 		}
-		over := quota.violated(least, UsageOf(item))
-		if !d.cost.enforced && (over == nil || over.What != quotaFields[0] || len(quota.Path) >= len(o.Path)) {
+		over := violatedQuota(quota, least, UsageOf(item))
+		if !d.cost.enforced && (over == nil || over.What != protocol.QuotaFields[0] || len(quota.Path) >= len(o.Path)) {
 			return nil // only the item count of the first quota above the target is exact
 		}
 		if over != nil {
@@ -70,8 +71,8 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 
 // addsOneChild reports whether o would succeed in adding a child to an existing array
 // or object.
-func (d *Draft) addsOneChild(o Operation) bool {
-	if o.Kind != OpSet && o.Kind != OpInsert || len(o.Path) == 0 || d.limits().check(o, Settings{CommandBytes: d.size, Operations: 1}) != nil {
+func (d *Draft) addsOneChild(o protocol.Operation) bool {
+	if o.Kind != protocol.OpSet && o.Kind != protocol.OpInsert || len(o.Path) == 0 || d.limits().Check(o, Settings{CommandBytes: d.size, Operations: 1}) != nil {
 		return false
 	}
 	parent, _ := d.edit.Get(o.Path[:len(o.Path)-1])
@@ -88,6 +89,6 @@ func (d *Draft) usageWithin(value tree.Value, path tree.Path) Usage {
 		return Usage{}
 	}
 	size := value.Size()
-	d.cost.charge(int64(size.Items) * compareCost)
+	d.cost.charge(int64(size.Items) * protocol.CompareCost)
 	return Usage{Items: uint64(size.Items - 1), Bytes: uint64(size.Bytes), Children: uint64(value.Len())}
 }

@@ -1,78 +1,16 @@
 package fsm
 
 import (
-	"fmt"
 	"iter"
-	"slices"
-	"strings"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
-
-// A quota with wildcards is a pattern. It limits each matching item separately, and stores nothing for
-// an item, because usage takes constant time. One quota governs a path: its own, or else the pattern that
-// has a literal key where the other matching patterns have their first different wildcard.
-
-const (
-	// quotaWildcards is the field of an OpQuota's value that holds PathQuota.Wildcards.
-	quotaWildcards = "wildcards"
-	// wildcardKey stands for a wildcard in the path of a pattern.
-	wildcardKey = "*"
-)
-
-// isWildcard reports whether key i of the quota's path matches any key.
-func (q PathQuota) isWildcard(i int) bool { return q.Wildcards>>i&1 == 1 }
-
-// Pattern returns the quota's path as text, with a bare * for each wildcard.
-func (q PathQuota) Pattern() string { return q.text(tree.Path.String) }
-
-// text is like Pattern, but formats each literal key with format.
-func (q PathQuota) text(format func(tree.Path) string) string {
-	keys := slices.Clone(q.Path)
-	for i := range keys {
-		if !q.isWildcard(i) {
-			keys[i] = format(q.Path[i : i+1])
-		}
-	}
-	return strings.Join(keys, ".")
-}
-
-// Operation returns the [OpQuota] that sets q, or removes it if it has no limits.
-func (q PathQuota) Operation() Operation {
-	fields := q.limitValues()
-	if q.Wildcards != 0 {
-		fields[quotaWildcards] = tree.IntValue(int64(q.Wildcards))
-	}
-	return Operation{Kind: OpQuota, Path: q.Path, Value: tree.ObjectValue(fields)}
-}
-
-// wildcards returns PathQuota.Wildcards for an OpQuota, and 0 for other operations.
-func (o *Operation) wildcards() uint64 {
-	if o.Kind != OpQuota {
-		return 0
-	}
-	field, _ := o.Value.Get(quotaWildcards)
-	return uint64(field.Int())
-}
-
-// checkWildcards returns an error unless field is a valid encoding of the wildcards of path.
-func checkWildcards(path tree.Path, field tree.Value) error {
-	var possible uint64
-	for i, key := range path {
-		if key == wildcardKey {
-			possible |= 1 << i
-		}
-	}
-	if field.Kind() != tree.Int || field.Int() < 1 || uint64(field.Int())&^possible != 0 {
-		return fmt.Errorf("%w: the wildcards of a quota must be a positive integer with a bit only for keys that are *; got %.40s", tree.ErrInvalid, field)
-	}
-	return nil
-}
 
 // patternNode is a node in the trie of patterns. A nil node has no patterns.
 type patternNode struct {
 	// pattern ends at this node. It has no wildcards if none does.
-	pattern PathQuota
+	pattern protocol.PathQuota
 	// keys has the keys of literal, in a deterministic order.
 	keys     []string
 	literal  map[string]*patternNode
@@ -80,14 +18,14 @@ type patternNode struct {
 }
 
 // add adds a pattern to the trie whose root is n, and returns the root.
-func (n *patternNode) add(q PathQuota, depth int) *patternNode {
+func (n *patternNode) add(q protocol.PathQuota, depth int) *patternNode {
 	if n == nil {
 		n = &patternNode{literal: make(map[string]*patternNode)}
 	}
 	switch {
 	case depth == len(q.Path):
 		n.pattern = q
-	case q.isWildcard(depth):
+	case q.IsWildcard(depth):
 		n.wildcard = n.wildcard.add(q, depth+1)
 	default:
 		key := q.Path[depth]
@@ -116,7 +54,7 @@ func (n *patternNode) find(path tree.Path, cost *meter) *patternNode {
 }
 
 // governing returns the quota that applies to path, with its own path and wildcards.
-func (r *rules) governing(path tree.Path, cost *meter) (quota PathQuota, ok bool) {
+func (r *rules) governing(path tree.Path, cost *meter) (quota protocol.PathQuota, ok bool) {
 	cost.charge(pathCost(path))
 	own := r.quotas.at(path)
 	if len(own) > 0 {
@@ -124,13 +62,13 @@ func (r *rules) governing(path tree.Path, cost *meter) (quota PathQuota, ok bool
 	}
 	node := r.patterns.find(path, cost)
 	if node == nil {
-		return PathQuota{}, false
+		return protocol.PathQuota{}, false
 	}
 	return node.pattern, true
 }
 
 // governs reports whether no other quota overrides pattern at path, which it matches.
-func (r *rules) governs(pattern PathQuota, path tree.Path, cost *meter) bool {
+func (r *rules) governs(pattern protocol.PathQuota, path tree.Path, cost *meter) bool {
 	quota, _ := r.governing(path, cost)
 	return quota.Wildcards == pattern.Wildcards
 }
@@ -162,7 +100,7 @@ type matchWalk struct {
 	// cost is charged for each step. The walk ends if it is enforced and exhausted.
 	cost *meter
 	// visit reports whether to continue. It must not retain path.
-	visit func(pattern PathQuota, path tree.Path, item tree.Item) bool
+	visit func(pattern protocol.PathQuota, path tree.Path, item tree.Item) bool
 }
 
 // walk visits the matches of n within s at and below item, which is at path. It reports whether it has finished.
@@ -231,10 +169,10 @@ func (s State) QuotaAt(path tree.Path) Quota {
 
 // QuotaMatches iterates over the existing items to which a pattern from [State.Quotas] applies, in path order.
 // It omits those at which another quota overrides it. Each path is valid only until the next one.
-func (s State) QuotaMatches(pattern PathQuota) iter.Seq2[tree.Path, Usage] {
+func (s State) QuotaMatches(pattern protocol.PathQuota) iter.Seq2[tree.Path, Usage] {
 	return func(yield func(tree.Path, Usage) bool) {
 		rules, free := s.parsedRules(), new(meter)
-		w := matchWalk{free, func(_ PathQuota, path tree.Path, item tree.Item) bool {
+		w := matchWalk{free, func(_ protocol.PathQuota, path tree.Path, item tree.Item) bool {
 			return !rules.governs(pattern, path, free) || yield(path, UsageOf(item))
 		}}
 		w.start((*patternNode)(nil).add(pattern, 0), s.Tree.Root(), subtreeScope(nil))

@@ -3,15 +3,18 @@ package fsm
 import (
 	"slices"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // shifts reports whether operations of this kind move the elements of an array to other keys.
-func (k OperationKind) shifts() bool { return k == OpRemoveAt || k == OpDifference }
+func shifts(k protocol.OperationKind) bool {
+	return k == protocol.OpRemoveAt || k == protocol.OpDifference
+}
 
 // nearPattern is nearQuota for patterns. Its steps are bounded by the length of the paths. Beyond that, it
 // leaves the search to overPattern, whose work is charged.
-func (d *Draft) nearPattern(operations []Operation, growth uint64) bool {
+func (d *Draft) nearPattern(operations []protocol.Operation, growth uint64) bool {
 	patterns := d.currentRules().patterns
 	if patterns == nil {
 		return false
@@ -21,7 +24,7 @@ func (d *Draft) nearPattern(operations []Operation, growth uint64) bool {
 	for i := range operations {
 		o := &operations[i]
 		steps += 2 * len(o.Path)
-		if (o.Kind.grows() || o.Kind.shifts()) && patterns.near(root, o.Path, growth, &steps) {
+		if (o.Kind.Grows() || shifts(o.Kind)) && patterns.near(root, o.Path, growth, &steps) {
 			return true
 		}
 	}
@@ -35,7 +38,7 @@ func (n *patternNode) near(item tree.Item, path tree.Path, growth uint64, steps 
 	}
 	*steps--
 	switch {
-	case *steps < 0, n.pattern.exceeded(UsageOf(item), growth):
+	case *steps < 0, exceededLimit(n.pattern.Quota, UsageOf(item), growth):
 		return true
 	case len(path) == 0:
 		return len(n.keys) > 0 || n.wildcard != nil
@@ -45,11 +48,11 @@ func (n *patternNode) near(item tree.Item, path tree.Path, growth uint64, steps 
 }
 
 // appendAdded appends the child that o has just added, if o does not name it.
-func (d *Draft) appendAdded(added []scope, o *Operation) []scope {
+func (d *Draft) appendAdded(added []scope, o *protocol.Operation) []scope {
 	switch o.Kind {
-	case OpCreate:
+	case protocol.OpCreate:
 		return append(added, scope{d.written, o.Value})
-	case OpAppend:
+	case protocol.OpAppend:
 		array, _ := d.edit.Get(o.Path)
 		for key := range array.ChildrenFrom(array.Len() - 1) {
 			added = append(added, scope{o.Path.Child(key), o.Value})
@@ -59,17 +62,17 @@ func (d *Draft) appendAdded(added []scope, o *Operation) []scope {
 }
 
 // writtenScopes returns what the operations may have enlarged, given the result of appendAdded for them.
-func writtenScopes(operations []Operation, added []scope) []scope {
+func writtenScopes(operations []protocol.Operation, added []scope) []scope {
 	// A shift alone is a removal. Beside other writes, it may move what they have enlarged.
-	adds := slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind.grows() && !o.Kind.shifts() })
+	adds := slices.ContainsFunc(operations, func(o protocol.Operation) bool { return o.Kind.Grows() && !shifts(o.Kind) })
 	for i := range operations {
 		switch o := &operations[i]; {
-		case o.Kind == OpUnion && i > 0 && operations[i-1].Kind == OpUnion && operations[i-1].Path.Equal(o.Path):
-		case o.Kind == OpUnion, o.Kind.shifts() && adds:
+		case o.Kind == protocol.OpUnion && i > 0 && operations[i-1].Kind == protocol.OpUnion && operations[i-1].Path.Equal(o.Path):
+		case o.Kind == protocol.OpUnion, shifts(o.Kind) && adds:
 			added = append(added, subtreeScope(o.Path))
-		case o.Kind == OpDifference:
+		case o.Kind == protocol.OpDifference:
 			added = append(added, scope{path: o.Path})
-		case o.Kind.grows() && o.Kind != OpCreate && o.Kind != OpAppend:
+		case o.Kind.Grows() && o.Kind != protocol.OpCreate && o.Kind != protocol.OpAppend:
 			added = append(added, scope{o.Path, o.Value})
 		}
 	}
@@ -78,7 +81,7 @@ func writtenScopes(operations []Operation, added []scope) []scope {
 
 // checkQuotas checks applied operations against all quotas and patterns. added is the result of appendAdded
 // for them. It returns the rejection if they fail; first and otherwise are as for QuotaError.answer.
-func (d *Draft) checkQuotas(operations []Operation, added []scope, before tree.Mark, excused excuse, first int, otherwise bool) (rejection Answer, failed bool) {
+func (d *Draft) checkQuotas(operations []protocol.Operation, added []scope, before tree.Mark, excused excuse, first int, otherwise bool) (rejection protocol.Answer, failed bool) {
 	var err error
 	over := d.overQuota(operations, before, excused)
 	if over == nil && d.currentRules().patterns != nil {
@@ -86,18 +89,18 @@ func (d *Draft) checkQuotas(operations []Operation, added []scope, before tree.M
 	}
 	switch {
 	case over != nil:
-		return over.answer(operations, first, otherwise), true
+		return over.Answer(operations, first, otherwise), true
 	case err != nil:
-		return Answer{Code: codeOf(err), At: uint32(first + len(operations)), Else: otherwise, Results: limitValue(err)}, true
+		return protocol.Answer{Code: protocol.CodeOf(err), At: uint32(first + len(operations)), Else: otherwise, Results: limitValue(err)}, true
 	}
-	return Answer{}, false
+	return protocol.Answer{}, false
 }
 
 // overPattern is overQuota for the matches of patterns within scopes. It returns an error if the search exceeds MaxCost.
 func (d *Draft) overPattern(scopes []scope, before tree.Mark, excused excuse) (over *QuotaError, err error) {
 	rules := *d.currentRules()
-	w := matchWalk{&d.cost, func(pattern PathQuota, path tree.Path, item tree.Item) bool {
-		if pattern.exceeded(UsageOf(item), 0) && rules.governs(pattern, path, &d.cost) {
+	w := matchWalk{&d.cost, func(pattern protocol.PathQuota, path tree.Path, item tree.Item) bool {
+		if exceededLimit(pattern.Quota, UsageOf(item), 0) && rules.governs(pattern, path, &d.cost) {
 			pattern.Path = slices.Clone(path)
 			over = d.unexcused(pattern, item, before, excused)
 		}
@@ -110,7 +113,7 @@ func (d *Draft) overPattern(scopes []scope, before tree.Mark, excused excuse) (o
 			return over, nil
 		}
 		if !finished {
-			return nil, costError(d.cost.spent)
+			return nil, protocol.CostError(d.cost.spent)
 		}
 	}
 	return nil, nil

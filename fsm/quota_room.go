@@ -1,6 +1,9 @@
 package fsm
 
-import "example.com/gstate/tree"
+import (
+	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/tree"
+)
 
 // Coordination (coordination.go) may exceed a quota by a fixed room. The room starts at the quota's
 // base: its limit, or the usage that it had for another reason, because the quota was lowered, a backup
@@ -14,10 +17,10 @@ var quotaRoom = Usage{Items: 2048, Bytes: 512 << 10, Children: 2048}
 
 // excuse decides whether a write may raise the usage from previous to now, which violates quota. For a
 // pattern, the quota has the path of the matching item.
-type excuse func(quota PathQuota, previous, now Usage) bool
+type excuse func(quota protocol.PathQuota, previous, now Usage) bool
 
 // coordinationExcuse returns the excuse of t, or nil if t gets no room. It must be called before t is applied.
-func (d *Draft) coordinationExcuse(t Transaction) excuse {
+func (d *Draft) coordinationExcuse(t protocol.Transaction) excuse {
 	c, ok := d.coordination(t)
 	if !ok {
 		return nil
@@ -27,20 +30,20 @@ func (d *Draft) coordinationExcuse(t Transaction) excuse {
 		container, _ := d.edit.Get(c.Container)
 		entries = UsageOf(container)
 	}
-	return func(quota PathQuota, previous, now Usage) bool {
+	return func(quota protocol.PathQuota, previous, now Usage) bool {
 		base, recorded := d.quotaBase(quota)
 		updated := base
-		for i, limit := range Usage(quota.Quota).fields() {
+		for i, limit := range Usage(quota.Quota).Fields() {
 			if limit == 0 {
 				continue
 			}
-			room, was := quotaRoom.fields()[i]+limit/16, previous.fields()[i]
+			room, was := quotaRoom.Fields()[i]+limit/16, previous.Fields()[i]
 			// The base moves in steps, so that most writes leave the settings alone.
 			if least := max(limit, was); !recorded || least+room/16 < base[i] {
 				updated[i] = least
 			}
-			usage := now.fields()[i]
-			crowded := entries.fields()[i] >= room/2 || d.level >= DeclareLevel && usage > max(limit, was)+room/2
+			usage := now.Fields()[i]
+			crowded := entries.Fields()[i] >= room/2 || d.level >= protocol.DeclareLevel && usage > max(limit, was)+room/2
 			if (usage > max(limit, was) || d.addsSpare()) && (usage > updated[i]+room*uint64(c.Quarters)/4 || crowded) {
 				return false
 			}
@@ -61,14 +64,14 @@ func (d *Draft) addsSpare() bool {
 
 // onLeaveExcuse is the excuse of on-leave operations. It raises a recorded base, so that they do
 // not take the room of coordination.
-func (d *Draft) onLeaveExcuse(quota PathQuota, previous, now Usage) bool {
-	if (PathQuota{Quota: quota.forOnLeave()}).violated(now, previous) != nil {
+func (d *Draft) onLeaveExcuse(quota protocol.PathQuota, previous, now Usage) bool {
+	if violatedQuota((protocol.PathQuota{Quota: quotaForOnLeave(quota.Quota)}), now, previous) != nil {
 		return false
 	}
 	base, recorded := d.quotaBase(quota)
 	if recorded {
-		for i, usage := range now.fields() {
-			if was := previous.fields()[i]; usage > was && base[i] > 0 {
+		for i, usage := range now.Fields() {
+			if was := previous.Fields()[i]; usage > was && base[i] > 0 {
 				base[i] = max(base[i], min(usage, base[i]+usage-was))
 			}
 		}
@@ -80,26 +83,26 @@ func (d *Draft) onLeaveExcuse(quota PathQuota, previous, now Usage) bool {
 // atMatchBases is the place in the settings tree of the bases of items that patterns limit.
 var atMatchBases = tree.Path{settingQuotaBases, settingMatchBases}
 
-// baseKey returns the place of the base of q, whose path is that of an item.
-func (q PathQuota) baseKey() tree.Path {
+// matchBaseKey returns the place of the base of q, whose path is that of an item.
+func matchBaseKey(q protocol.PathQuota) tree.Path {
 	if q.Wildcards != 0 {
 		return atMatchBases.Child(itemKey(q.Path))
 	}
 	return tree.Path{settingQuotaBases, itemKey(q.Path)}
 }
 
-// quotaBase returns the base of a quota, in the order of quotaFields.
-func (d *Draft) quotaBase(quota PathQuota) (base [3]uint64, recorded bool) {
-	item, recorded := d.settings.Get(quota.baseKey())
-	for i, name := range quotaFields {
+// quotaBase returns the base of a quota, in the order of QuotaFields.
+func (d *Draft) quotaBase(quota protocol.PathQuota) (base [3]uint64, recorded bool) {
+	item, recorded := d.settings.Get(matchBaseKey(quota))
+	for i, name := range protocol.QuotaFields {
 		field, _ := item.Child(name)
 		base[i] = uint64(field.Value().Int())
 	}
 	return base, recorded
 }
 
-func (d *Draft) setQuotaBase(quota PathQuota, base [3]uint64) {
-	key, fields := quota.baseKey(), Quota{base[0], base[1], base[2]}.limitValues()
+func (d *Draft) setQuotaBase(quota protocol.PathQuota, base [3]uint64) {
+	key, fields := matchBaseKey(quota), Quota{Items: base[0], Bytes: base[1], Children: base[2]}.LimitValues()
 	if quota.Wildcards != 0 {
 		fields[quotaPath] = tree.BytesValue(tree.AppendPath(nil, quota.Path))
 		// One change can record many bases, so each pays for checking two others. The keys are hashes.
@@ -122,7 +125,7 @@ func (d *Draft) freeMatchBase(position uint64) {
 	for key, base := range bases.ChildrenFrom(int(position % uint64(bases.Len()))) {
 		encoded, _ := base.Child(quotaPath)
 		path, _, _ := tree.ConsumePath(encoded.Value().Bytes()) // written by setQuotaBase
-		d.cost.charge(checkCost + pathCost(path))
+		d.cost.charge(protocol.CheckCost + pathCost(path))
 		_, exists := d.edit.Get(path)
 		if !exists {
 			d.writeSetting(atMatchBases.Child(key), tree.NullValue())

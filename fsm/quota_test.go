@@ -3,51 +3,28 @@ package fsm
 import (
 	"errors"
 	"fmt"
-	"reflect"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
-// quotaCommand returns a command with an OpQuota operation.
-func quotaCommand() Command {
-	quota := Quota{Items: 1000, Bytes: 1 << 20, Children: 300}
-	return Command{
-		Kind:       KindApply,
-		Header:     Header{Session: 4096, Sequence: 300, Floor: 7},
-		Operations: []Operation{{Kind: OpQuota, Path: tree.Path{"users"}, Value: quota.Value()}, {Kind: OpQuota, Value: Quota{}.Value()}},
-	}
-}
-
-func TestQuotaErrorRoundTrip(t *testing.T) {
-	want := &QuotaError{Path: tree.Path{"a", "b"}, What: "items", Would: 4, Limit: 3}
-	answer := Answer{Code: CodeQuota, Results: []tree.Value{want.value()}}
-	answers, err := DecodeAnswers(AppendAnswers(nil, []Answer{answer}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := answers[0].Explain(Transaction{})
-	if rejected, ok := got.(*Error); !ok || !reflect.DeepEqual(rejected.Err, want) {
-		t.Errorf("%v", got)
-	}
-}
-
 // A write under a quota with enough headroom needs no savepoint.
 func TestQuotaWithHeadroomNeedsNoSavepoint(t *testing.T) {
 	draft := NewDraft(tree.New())
-	if err := draft.setQuota(Operation{Path: tree.Path{"users"}, Value: Quota{Items: 1000}.Value()}); err != nil {
+	if err := draft.setQuota(protocol.Operation{Path: tree.Path{"users"}, Value: Quota{Items: 1000}.Value()}); err != nil {
 		t.Fatal(err)
 	}
-	operations := []Operation{set(t, "users.ann", "1")}
+	operations := []protocol.Operation{set(t, "users.ann", "1")}
 	for size, near := range map[int]bool{10: false, 100: true} {
 		if draft.size = size; draft.nearQuota(operations) != near {
 			t.Errorf("a command of %d bytes is near the limit: %v", size, !near)
 		}
 	}
-	if draft.nearQuota([]Operation{set(t, "others", "1")}) {
+	if draft.nearQuota([]protocol.Operation{set(t, "others", "1")}) {
 		t.Error("a write beside it is near the limit")
 	}
 }
@@ -56,8 +33,8 @@ func TestQuotaWithHeadroomNeedsNoSavepoint(t *testing.T) {
 func TestGrowthPerByteIsAnUpperBound(t *testing.T) {
 	m := New(nil)
 	session := opened(t, m, 1)
-	list := Operation{Kind: OpSet, Path: tree.Path{"list"}, Value: tree.ArrayValue(make([]tree.Value, 100_000)...)}
-	peak := grownBy(m, commandLog(2, applyCommand(Header{session, 1, 1}, nil, []Operation{list})))
+	list := protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"list"}, Value: tree.ArrayValue(make([]tree.Value, 100_000)...)}
+	peak := grownBy(m, commandLog(2, applyCommand(protocol.Header{Session: session, Sequence: 1, Floor: 1}, nil, []protocol.Operation{list})))
 	if peak < growthPerByte/4 {
 		t.Errorf("a list grows by %.1f for each byte of its command", peak)
 	}
@@ -76,9 +53,9 @@ func TestGrowthPerByteIsAnUpperBound(t *testing.T) {
 
 // grownBy applies an entry and returns the tree's growth per byte of the entry.
 func grownBy(m *Machine, log *raft.Log) float64 {
-	before, peak := UsageOf(m.State().Tree.Root()).fields(), 0.0
+	before, peak := UsageOf(m.State().Tree.Root()).Fields(), 0.0
 	m.Apply(log)
-	for i, now := range UsageOf(m.State().Tree.Root()).fields() {
+	for i, now := range UsageOf(m.State().Tree.Root()).Fields() {
 		peak = max(peak, (float64(now)-float64(before[i]))/float64(len(log.Data)))
 	}
 	return peak
@@ -92,7 +69,7 @@ func TestQuotasHoldForAnyWrites(t *testing.T) {
 		before := m.State()
 		for _, log := range planLogs(t, randomPlan(seed, 5000), bounded) {
 			for _, answer := range m.Apply(log).(Applied).Answers {
-				if over, ok := errors.AsType[*QuotaError](answer.Explain(Transaction{})); ok {
+				if over, ok := errors.AsType[*QuotaError](answer.Explain(protocol.Transaction{})); ok {
 					rejected[over.What]++
 				}
 			}
@@ -103,17 +80,17 @@ func TestQuotasHoldForAnyWrites(t *testing.T) {
 			for _, quota := range after.Quotas() {
 				then, _ := before.Tree.Get(quota.Path)
 				now, _ := after.Tree.Get(quota.Path)
-				had, has := UsageOf(then).fields(), UsageOf(now).fields()
-				for i, limit := range Usage(quota.Quota).fields() {
+				had, has := UsageOf(then).Fields(), UsageOf(now).Fields()
+				for i, limit := range Usage(quota.Quota).Fields() {
 					if limit > 0 && has[i] > limit && has[i] > had[i] && !hasAutoRemoval(after.Changes) {
-						t.Errorf("seed %d, entry %d: %v has %d %s, and had %d", seed, log.Index, quota.Path, has[i], quotaFields[i], had[i])
+						t.Errorf("seed %d, entry %d: %v has %d %s, and had %d", seed, log.Index, quota.Path, has[i], protocol.QuotaFields[i], had[i])
 					}
 				}
 			}
 			before = after
 		}
 	}
-	if len(rejected) < len(quotaFields) {
+	if len(rejected) < len(protocol.QuotaFields) {
 		t.Errorf("refused are only %v", rejected)
 	}
 }
@@ -122,17 +99,17 @@ func TestQuotaBeyondMaxQuotasIsRejected(t *testing.T) {
 	tier.Slow(t)
 	m := raised(t, New(nil))
 	session := opened(t, m, 2)
-	quotas := make([]Operation, MaxQuotas)
+	quotas := make([]protocol.Operation, MaxQuotas)
 	for i := range quotas {
-		quotas[i] = Operation{Kind: OpQuota, Path: tree.Path{fmt.Sprint(i)}, Value: Quota{Items: 1}.Value()}
+		quotas[i] = protocol.Operation{Kind: protocol.OpQuota, Path: tree.Path{fmt.Sprint(i)}, Value: Quota{Items: 1}.Value()}
 	}
-	more := Operation{Kind: OpQuota, Value: Quota{Items: 1}.Value()}
+	more := protocol.Operation{Kind: protocol.OpQuota, Value: Quota{Items: 1}.Value()}
 	for i, answer := range applied(t, m, commandLog(3,
-		applyCommand(Header{session, 1, 1}, nil, quotas),
-		applyCommand(Header{session, 2, 1}, nil, []Operation{more}),
-		applyCommand(Header{session, 3, 1}, nil, quotas[:1]),
+		applyCommand(protocol.Header{Session: session, Sequence: 1, Floor: 1}, nil, quotas),
+		applyCommand(protocol.Header{Session: session, Sequence: 2, Floor: 1}, nil, []protocol.Operation{more}),
+		applyCommand(protocol.Header{Session: session, Sequence: 3, Floor: 1}, nil, quotas[:1]),
 	)) {
-		if rejected := answer.Code == CodeTooLarge; rejected != (i == 1) {
+		if rejected := answer.Code == protocol.CodeTooLarge; rejected != (i == 1) {
 			t.Errorf("command %d is answered with %+v", i+1, answer)
 		}
 	}

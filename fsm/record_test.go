@@ -3,26 +3,27 @@ package fsm
 import (
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 func TestPutKeepsOnlyWhatIsNotAField(t *testing.T) {
 	const stored = `{"Name":"old","admin":true,"empty":{},"labels":{"a":1},"list":[{"a":1}],"orders":{"o1":1}}`
 	for name, c := range map[string]struct {
-		keeps      Keep
+		keeps      protocol.Keep
 		omitted    []string
 		json, want string
 	}{
-		"objects":             {KeepObjects, nil, `{"name":"new"}`, `{"labels":{"a":1},"name":"new","orders":{"o1":1}}`},
-		"an omitted map":      {KeepObjects, []string{"labels"}, `{}`, `{"orders":{"o1":1}}`},
-		"a written map":       {KeepObjects, nil, `{"labels":{"b":2}}`, `{"labels":{"b":2},"orders":{"o1":1}}`},
-		"maps in other cases": {KeepObjects, []string{"LABELS"}, `{"Orders":null}`, `{"Orders":null}`},
-		"all others":          {KeepOthers, []string{"labels"}, `{"name":"new"}`, `{"admin":true,"empty":{},"list":[{"a":1}],"name":"new","orders":{"o1":1}}`},
-		"no object":           {KeepObjects, nil, `null`, `null`},
+		"objects":             {protocol.KeepObjects, nil, `{"name":"new"}`, `{"labels":{"a":1},"name":"new","orders":{"o1":1}}`},
+		"an omitted map":      {protocol.KeepObjects, []string{"labels"}, `{}`, `{"orders":{"o1":1}}`},
+		"a written map":       {protocol.KeepObjects, nil, `{"labels":{"b":2}}`, `{"labels":{"b":2},"orders":{"o1":1}}`},
+		"maps in other cases": {protocol.KeepObjects, []string{"LABELS"}, `{"Orders":null}`, `{"Orders":null}`},
+		"all others":          {protocol.KeepOthers, []string{"labels"}, `{"name":"new"}`, `{"admin":true,"empty":{},"list":[{"a":1}],"name":"new","orders":{"o1":1}}`},
+		"no object":           {protocol.KeepObjects, nil, `null`, `null`},
 	} {
-		d := newDriver(t, KeepLevel)
+		d := newDriver(t, protocol.KeepLevel)
 		d.must(set(t, "r", stored))
-		put := writeText(t, OpPut, "r", c.json)
+		put := writeText(t, protocol.OpPut, "r", c.json)
 		put.Keeps, put.Omitted = c.keeps, c.omitted
 		d.must(put)
 		got := d.item("r").Value().String()
@@ -33,12 +34,12 @@ func TestPutKeepsOnlyWhatIsNotAField(t *testing.T) {
 }
 
 func TestClearedMapDoesNotStayForItsSequence(t *testing.T) {
-	for _, keeps := range []Keep{KeepRecipes, KeepObjects} {
-		d := withRecipes(t, KeepLevel)
-		put := writeText(t, OpPut, "r", `{}`)
+	for _, keeps := range []protocol.Keep{protocol.KeepRecipes, protocol.KeepObjects} {
+		d := withRecipes(t, protocol.KeepLevel)
+		put := writeText(t, protocol.OpPut, "r", `{}`)
 		put.Keeps, put.Omitted = keeps, []string{"ids", "mail", "parts"}
 		answer, _ := d.try(put)
-		if answer.Code != CodeRecipeInUse {
+		if answer.Code != protocol.CodeRecipeInUse {
 			t.Errorf("class %d: got %v, want a refusal", keeps, answer.Code.Err())
 		}
 		put.Omitted = put.Omitted[:2]
@@ -50,29 +51,31 @@ func TestClearedMapDoesNotStayForItsSequence(t *testing.T) {
 }
 
 func TestFieldsUnmodifiedIgnoresOnlyOtherChildren(t *testing.T) {
-	remove := func(path string) Operation { return Operation{Kind: OpDelete, Path: parsePath(t, path)} }
+	remove := func(path string) protocol.Operation {
+		return protocol.Operation{Kind: protocol.OpDelete, Path: parsePath(t, path)}
+	}
 	const stored = `{"labels":{"a":1},"name":"a","orders":{"o1":1}}`
 	for name, c := range map[string]struct {
-		writes []Operation
+		writes []protocol.Operation
 		holds  bool
 	}{
 		"no write":                {nil, true},
-		"other children":          {[]Operation{set(t, "r", `{"orders":{"o2":1},"count":1}`), remove("r.orders")}, true},
-		"a changed field":         {[]Operation{set(t, "r.name", `"b"`)}, false},
-		"a removal in a field":    {[]Operation{remove("r.labels.a")}, false},
-		"a removed field":         {[]Operation{remove("r.name")}, false},
-		"one field for another":   {[]Operation{remove("r.name"), set(t, "r.plan", `1`)}, false},
-		"a field in another case": {[]Operation{set(t, "r.NAME", `"b"`)}, false},
-		"a new record":            {[]Operation{remove("r"), set(t, "r", stored)}, false},
-		"no record":               {[]Operation{remove("r")}, false},
+		"other children":          {[]protocol.Operation{set(t, "r", `{"orders":{"o2":1},"count":1}`), remove("r.orders")}, true},
+		"a changed field":         {[]protocol.Operation{set(t, "r.name", `"b"`)}, false},
+		"a removal in a field":    {[]protocol.Operation{remove("r.labels.a")}, false},
+		"a removed field":         {[]protocol.Operation{remove("r.name")}, false},
+		"one field for another":   {[]protocol.Operation{remove("r.name"), set(t, "r.plan", `1`)}, false},
+		"a field in another case": {[]protocol.Operation{set(t, "r.NAME", `"b"`)}, false},
+		"a new record":            {[]protocol.Operation{remove("r"), set(t, "r", stored)}, false},
+		"no record":               {[]protocol.Operation{remove("r")}, false},
 	} {
-		d := newDriver(t, KeepLevel)
+		d := newDriver(t, protocol.KeepLevel)
 		d.must(set(t, "r", stored))
-		condition := Condition{Kind: CondFieldsUnmodified, Path: tree.Path{"r"}, Revision: d.State().Tree.Revision(), Fields: []string{"labels", "name", "plan"}, Stored: 2}
+		condition := protocol.Condition{Kind: protocol.CondFieldsUnmodified, Path: tree.Path{"r"}, Revision: d.State().Tree.Revision(), Fields: []string{"labels", "name", "plan"}, Stored: 2}
 		for _, o := range c.writes {
 			d.must(o)
 		}
-		if NewDraft(d.State().Tree).Hold([]Condition{condition}) != c.holds {
+		if NewDraft(d.State().Tree).Hold([]protocol.Condition{condition}) != c.holds {
 			t.Errorf("%s: want the condition to be %t", name, c.holds)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 )
 
@@ -82,7 +83,7 @@ func TestReplayIsDeterministic(t *testing.T) {
 
 // The generated logs must cover the outcomes that they are meant to test.
 func TestPlansReachEveryOutcome(t *testing.T) {
-	seen, removed := map[Code]int{}, map[Reason]int{}
+	seen, removed := map[protocol.Code]int{}, map[Reason]int{}
 	for seed := range uint64(150) {
 		machine := New(nil)
 		responses := machine.ApplyBatch(planLogs(t, randomPlan(seed, 3000), everything))
@@ -97,8 +98,8 @@ func TestPlansReachEveryOutcome(t *testing.T) {
 			}
 		}
 	}
-	for code := CodeOK; code <= CodeAnswered; code++ {
-		if code != CodeTooLarge && seen[code] < 20 {
+	for code := protocol.CodeOK; code <= protocol.CodeAnswered; code++ {
+		if code != protocol.CodeTooLarge && seen[code] < 20 {
 			t.Errorf("outcome %v: seen %d times, want at least 20", code.Err(), seen[code])
 		}
 	}

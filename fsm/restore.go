@@ -3,12 +3,12 @@ package fsm
 import (
 	"cmp"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"math"
 	"slices"
 	"strconv"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -32,94 +32,12 @@ var atStaged = tree.Path{indexStaged}
 // a day.
 const stagingTTL = 60 * 60 * 1000
 
-// MaxPartBytes is the maximum size of one backup [Part]. It is small enough not to
-// delay heartbeats.
-const MaxPartBytes = 512 << 10
-
-// Part is one chunk of an encoded backup, uploaded by a [KindStage] command. Only
-// one backup can be staged at a time: part 0 of another restore discards the
-// current one.
-type Part struct {
-	// Restore is a unique ID shared by all parts of one restore.
-	Restore uint64
-	// Number is the part's position, from 0. Part 0 must be applied first.
-	Number uint64
-	// Bytes is the content, 1 to [MaxPartBytes] bytes.
-	Bytes []byte
-}
-
-// Parts identifies a completely staged backup in a [KindRestore] command.
-type Parts struct {
-	// Restore is the ID that the parts share, and Count is the number of parts.
-	Restore, Count uint64
-}
-
-// EncodePart returns the body of a [KindStage] command. The error wraps
-// [tree.ErrInvalid] if the part is empty or larger than [MaxPartBytes].
-func EncodePart(p Part) ([]byte, error) {
-	if err := p.validate(); err != nil {
-		return nil, err
-	}
-	body := binary.AppendUvarint(nil, p.Restore)
-	body = binary.AppendUvarint(body, p.Number)
-	return append(body, p.Bytes...), nil
-}
-
-func decodePart(d *decoder) Part {
-	part := Part{Restore: d.uvarint(), Number: d.uvarint()}
-	part.Bytes = d.bytes(uint64(len(d.rest)))
-	return part
-}
-
-func (p Part) validate() error {
-	if n := len(p.Bytes); n == 0 || n > MaxPartBytes {
-		return fmt.Errorf("%w: backup part has %d bytes; it must have 1 to %d", tree.ErrInvalid, n, MaxPartBytes)
-	}
-	return nil
-}
-
-// EncodeRestore returns the body of a [KindRestore] command that takes effect only
-// if all conditions hold. It returns the same errors as [EncodeBody].
-func EncodeRestore(p Parts, conditions []Condition) ([]byte, error) {
-	body, err := EncodeBody(Transaction{Conditions: conditions})
-	if err != nil {
-		return nil, err
-	}
-	return append(binary.AppendUvarint(binary.AppendUvarint(nil, p.Restore), p.Count), body...), nil
-}
-
-// MaxRestoreFloor is the highest [RestorePoint].Floor. Revisions up to it are exact
-// in JavaScript and fit the 16 digits of the keys that [OpCreate] generates.
-const MaxRestoreFloor = 1<<53 - 1
-
-// RestorePoint says how a [KindRestoreAt] command continues the revisions.
-type RestorePoint struct {
-	// Floor is the lowest revision that the restore may get, at most [MaxRestoreFloor].
-	Floor uint64
-	// Foreign reports that the backup may come from another cluster, whose clients
-	// remember revisions that mean nothing here. Every item then counts as modified by
-	// the restore, even if it is equal in both states.
-	Foreign bool
-}
-
-// EncodeRestoreAt is like [EncodeRestore], for a [KindRestoreAt] command.
-func EncodeRestoreAt(p Parts, at RestorePoint, conditions []Condition) ([]byte, error) {
-	if err := (Command{Kind: KindRestoreAt, Point: at}).Validate(); err != nil {
-		return nil, err
-	}
-	body, err := EncodeRestore(p, conditions)
-	if err != nil {
-		return nil, err
-	}
-	return append(append(binary.AppendUvarint(nil, at.Floor), flagByte(at.Foreign)), body...), nil
-}
-
 // stage stores one part of a backup in the staging area.
-func (d *Draft) stage(part Part, now uint64) Answer {
+func (d *Draft) stage(part protocol.Part, now uint64) protocol.Answer {
 	id := tree.StringValue(strconv.FormatUint(part.Restore, 10))
 	if existing, _ := d.lifetimes.edit.Get(atStaged.Child(stagedRestore)); !existing.Value().Equal(id) {
 		if part.Number > 0 {
-			return d.answerWith(CodeNotFound)
+			return d.answerWith(protocol.CodeNotFound)
 		}
 		d.lifetimes.remove(atStaged)
 		d.lifetimes.set(atStaged.Child(stagedRestore), id)
@@ -127,7 +45,7 @@ func (d *Draft) stage(part Part, now uint64) Answer {
 	d.lifetimes.set(atStaged.Child(stagedUntil), tree.IntValue(int64(now+stagingTTL)))
 	d.lifetimes.set(tree.Path{indexStaged, stagedParts, strconv.FormatUint(part.Number, 10)}, tree.BytesValue(part.Bytes))
 	d.lifetimes.edit.Commit()
-	return d.answerWith(CodeOK)
+	return d.answerWith(protocol.CodeOK)
 }
 
 // dropStaged discards the parts of an abandoned restore.
@@ -146,39 +64,22 @@ func (s State) Staged() uint64 {
 
 // takeStaged evaluates the conditions of c, and returns its staged parts, or nil and the rejection. A
 // complete set of parts is discarded in either case.
-func (d *Draft) takeStaged(c Command) (io.Reader, Answer) {
+func (d *Draft) takeStaged(c protocol.Command) (io.Reader, protocol.Answer) {
 	staged, _ := d.lifetimes.edit.Get(atStaged)
 	source, complete := join(staged, c.Parts)
 	if complete {
 		d.lifetimes.remove(atStaged)
 		d.lifetimes.edit.Commit()
 	}
-	if at, code, detail := d.evalConditions(c.Conditions); code != CodeOK {
-		return nil, Answer{Code: code, At: at, Detail: detail, Revision: d.edit.Revision()}
+	if at, code, detail := d.evalConditions(c.Conditions); code != protocol.CodeOK {
+		return nil, protocol.Answer{Code: code, At: at, Detail: detail, Revision: d.edit.Revision()}
 	}
-	return source, d.answerWith(CodeNotFound)
-}
-
-// WriteStaged writes valid operations to w, as the content of the parts of a [KindApplyStaged]
-// command. The encoding of each must not exceed twice [MaxCommandBytes]. It fails only if w fails.
-func WriteStaged(w io.Writer, operations []Operation) error {
-	_, err := w.Write(appendChecksummed(nil, binary.AppendUvarint(nil, uint64(len(operations)))))
-	for i := 0; i < len(operations) && err == nil; i++ {
-		_, err = w.Write(appendChecksummed(nil, appendOperations(nil, operations[i:i+1])))
-	}
-	return err
-}
-
-// EncodeApplyStaged returns the body of a [KindApplyStaged] command that adds at most the given memory.
-// It returns the same errors as [EncodeBody].
-func EncodeApplyStaged(p Parts, memory uint64, conditions []Condition) ([]byte, error) {
-	body, err := EncodeRestore(p, conditions)
-	return append(binary.AppendUvarint(nil, memory), body...), err
+	return source, d.answerWith(protocol.CodeNotFound)
 }
 
 // applyStaged applies the staged operations. As for a restore, their cost is bounded by their size,
 // which the leader has admitted.
-func (d *Draft) applyStaged(c Command) Answer {
+func (d *Draft) applyStaged(c protocol.Command) protocol.Answer {
 	staged, _ := d.lifetimes.edit.Get(atStaged)
 	d.size = staged.Bytes()
 	source, rejection := d.takeStaged(c)
@@ -188,12 +89,12 @@ func (d *Draft) applyStaged(c Command) Answer {
 	section, err := readChecksummed(source, binary.MaxVarintLen64)
 	for count, _ := binary.Uvarint(section); count > 0 && err == nil; count-- {
 		section, err = readChecksummed(source, 2*MaxCommandBytes)
-		one := decoder{rest: section}
-		c.Operations = append(c.Operations, decodeList(&one, 1, decodeOperation)...)
-		err = cmp.Or(err, one.end())
+		one := protocol.Decoder{Rest: section}
+		c.Operations = append(c.Operations, protocol.ReadList(&one, 1, protocol.DecodeOperation)...)
+		err = cmp.Or(err, one.End())
 	}
-	if err != nil || validateOperations("operation", c.Operations, fromDecoder) != nil {
-		return d.answerWith(CodeInvalid)
+	if err != nil || protocol.ValidateOperations("operation", c.Operations, protocol.FromDecoder) != nil {
+		return d.answerWith(protocol.CodeInvalid)
 	}
 	d.staged, d.cost.spent = true, math.MinInt64/2
 	defer func() { d.staged = false }()
@@ -201,25 +102,27 @@ func (d *Draft) applyStaged(c Command) Answer {
 }
 
 // restore replaces the state with the staged backup. p may be nil.
-func (d *Draft) restore(c Command, p *Preparation, now uint64) Answer {
+func (d *Draft) restore(c protocol.Command, p *Preparation, now uint64) protocol.Answer {
 	source, rejection := d.takeStaged(c)
 	if source == nil {
 		return rejection
 	}
 	backup, err := p.backupFor(c.Parts, source)
 	if err != nil || backup.Level() > levelIn(d.settings) { // a member of an earlier release cannot decode it
-		return d.answerWith(CodeInvalid)
+		return d.answerWith(protocol.CodeInvalid)
 	}
 	d.replaceState(backup, c, now)
-	return d.answerWith(CodeOK)
+	return d.answerWith(protocol.CodeOK)
 }
 
 // answerWith returns an Answer with only a code, which may be CodeOK, and the current
 // revision.
-func (d *Draft) answerWith(code Code) Answer { return Answer{Code: code, Revision: d.edit.Revision()} }
+func (d *Draft) answerWith(code protocol.Code) protocol.Answer {
+	return protocol.Answer{Code: code, Revision: d.edit.Revision()}
+}
 
 // join returns a reader over the staged parts in order, or false if any is missing.
-func join(staged tree.Item, parts Parts) (io.Reader, bool) {
+func join(staged tree.Item, parts protocol.Parts) (io.Reader, bool) {
 	restore, _ := staged.Child(stagedRestore)
 	list, _ := staged.Child(stagedParts)
 	if restore.Value().Str() != strconv.FormatUint(parts.Restore, 10) || uint64(list.Len()) != parts.Count {
@@ -235,9 +138,9 @@ func join(staged tree.Item, parts Parts) (io.Reader, bool) {
 // replaceState replaces the state with a backup. Restoring the tree is one change, and
 // removing the ephemeral items, with their cascades, is a second. Quotas at paths
 // that the backup does not mention remain.
-func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
+func (d *Draft) replaceState(b preparedBackup, c protocol.Command, now uint64) {
 	var held []portableLifetime
-	if c.Kind == KindRestoreAt {
+	if c.Kind == protocol.KindRestoreAt {
 		current := State{Tree: d.edit.Tree(), Lives: d.lifetimes.edit.Tree(), Clock: now, Level: levelIn(d.settings)}
 		saved := b.Declarations() // before those of the current state are added
 		b.Backup, held = current.preserveInto(b.Backup)
@@ -246,11 +149,11 @@ func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
 	}
 	records, _ := d.lifetimes.edit.Mark().Get(atRecords)
 	declared, _ := d.lifetimes.edit.Mark().Get(atDeclared)
-	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded, indexDeclared, indexSweeps} {
+	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded, protocol.IndexDeclared, indexSweeps} {
 		d.lifetimes.remove(tree.Path{branch})
 	}
-	d.implied.onLeave = deferredMemory{}
-	if c.Kind == KindRestoreAt {
+	d.implied.onLeave = protocol.DeferredMemory{}
+	if c.Kind == protocol.KindRestoreAt {
 		d.edit.RestorePrepared(b.restore, b.Tree, c.Point.Floor, c.Point.Foreign)
 	} else {
 		d.edit.Restore(b.Tree)
@@ -266,7 +169,7 @@ func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
 	d.forgetQuotaBases(tree.Path{settingQuotaBases})
 	orphans := d.reapplyLifetimes(held)
 	for _, o := range slices.Concat(b.Lives, orphans) {
-		if item, exists := d.edit.Get(o.Path); exists && o.Kind == OpDelete { // ephemeral, but without a record
+		if item, exists := d.edit.Get(o.Path); exists && o.Kind == protocol.OpDelete { // ephemeral, but without a record
 			d.removed.temporary = append(d.removed.temporary, lifetime{path: o.Path, created: item.Created()})
 		}
 		// Operations from State.Lasting do not fail, and any others may be ignored.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -52,7 +53,7 @@ func originsIn(settings *tree.Tree) []byte {
 // recordOrigin records that b is being restored.
 func (d *Draft) recordOrigin(b Backup) {
 	cluster := b.Cluster
-	if levelIn(d.settings) >= ancestorsLevel {
+	if levelIn(d.settings) >= protocol.AncestorsLevel {
 		var inherited string
 		cluster, inherited, _ = strings.Cut(cluster, ancestorsSeparator)
 		ancestors := append(originsIn(d.settings), inherited[len(inherited)%originBytes:]...)

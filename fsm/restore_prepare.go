@@ -7,16 +7,17 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // Preparation is the work of a restore or revert that can be done while other commands are applied: decoding
-// the staged parts and building the new items. [KindPrepareRestore] and [KindPrepareRevert] offer it in
+// the staged parts and building the new items. [protocol.KindPrepareRestore] and [protocol.KindPrepareRevert] offer it in
 // [State].Preparation. It is only a cache: the command has the same result whether or not [Preparation.Run] was called.
 // Its methods are safe for concurrent use.
 type Preparation struct {
 	// announced is the command that has offered the preparation. revert is set if that is a KindPrepareRevert.
-	announced Command
+	announced protocol.Command
 	revert    revertInputs
 	done      chan struct{}
 	// discarded is set once the result will not be needed.
@@ -47,14 +48,14 @@ type preparedBackup struct {
 }
 
 // prepare returns the preparation for c, or nil if the announced command would be rejected now.
-func (d *Draft) prepare(c Command) *Preparation {
+func (d *Draft) prepare(c protocol.Command) *Preparation {
 	staged, _ := d.lifetimes.edit.Tree().Get(atStaged)
 	source, complete := join(staged, c.Parts)
 	if !complete || !d.Hold(c.Conditions) {
 		return nil
 	}
-	p := &Preparation{announced: Command{Kind: c.Kind, Parts: c.Parts, Point: c.Point, Path: c.Path}, done: make(chan struct{})}
-	if c.Kind == KindPrepareRevert {
+	p := &Preparation{announced: protocol.Command{Kind: c.Kind, Parts: c.Parts, Point: c.Point, Path: c.Path}, done: make(chan struct{})}
+	if c.Kind == protocol.KindPrepareRevert {
 		p.revert = d.revertInputs(c)
 	}
 	p.mu.base, p.mu.source = d.edit.Tree(), source
@@ -70,7 +71,7 @@ func (p *Preparation) Run(ctx context.Context) {
 	// The announced command meets an error or a panic again, and reports it.
 	defer func() { _ = recover() }()
 	c, source := p.announced, preparationReader{ctx, p}
-	if c.Kind == KindPrepareRevert {
+	if c.Kind == protocol.KindPrepareRevert {
 		p.mu.result.revert, _ = buildRevert(p.mu.base, c.Path, p.revert, source)
 	} else if backup, err := DecodeBackup(source); err == nil {
 		p.mu.result.preparedBackup = preparedBackup{backup, p.mu.base.PrepareRestore(backup.Tree, c.Point.Floor, c.Point.Foreign)}
@@ -109,7 +110,7 @@ func (p *Preparation) take() prepared {
 }
 
 // backupFor returns the backup in source, from p if that has decoded it. p may be nil.
-func (p *Preparation) backupFor(parts Parts, source io.Reader) (b preparedBackup, err error) {
+func (p *Preparation) backupFor(parts protocol.Parts, source io.Reader) (b preparedBackup, err error) {
 	if p != nil && p.announced.Parts == parts {
 		b = p.take().preparedBackup
 	}
@@ -120,7 +121,7 @@ func (p *Preparation) backupFor(parts Parts, source io.Reader) (b preparedBackup
 }
 
 // revertFor returns the revert c if p has built it from the same inputs, and otherwise nil. p may be nil.
-func (p *Preparation) revertFor(c Command, in revertInputs) *builtRevert {
+func (p *Preparation) revertFor(c protocol.Command, in revertInputs) *builtRevert {
 	if p == nil {
 		return nil
 	}

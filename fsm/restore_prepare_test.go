@@ -5,6 +5,7 @@ import (
 	"context"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -38,36 +39,36 @@ func TestPreparationDoesNotChangeTheResult(t *testing.T) {
 			for i := range snapshots {
 				m := New(nil)
 				m.ApplyBatch(planLogs(t, randomPlan(seed, 300), everything))
-				header := Header{Session: applied(t, m, commandLog(m.State().Index+1, openCommand(), EncodeRaise(KnownLevel)))[0].Detail, Floor: 1}
-				submit := func(kind Kind) func([]byte, error) {
+				header := protocol.Header{Session: applied(t, m, commandLog(m.State().Index+1, openCommand(), protocol.EncodeRaise(protocol.KnownLevel)))[0].Detail, Floor: 1}
+				submit := func(kind protocol.Kind) func([]byte, error) {
 					return func(body []byte, err error) {
 						header.Sequence++
-						if answer := applied(t, m, commandLog(m.State().Index+1, AppendCommand(nil, kind, header, body)))[0]; err != nil || answer.Code != CodeOK {
+						if answer := applied(t, m, commandLog(m.State().Index+1, protocol.AppendCommand(nil, kind, header, body)))[0]; err != nil || answer.Code != protocol.CodeOK {
 							t.Fatalf("%s, seed %d: %v: %v, %+v", name, seed, kind, err, answer)
 						}
 					}
 				}
-				parts, point := Parts{Restore: 7, Count: 1}, RestorePoint{Floor: 1 << 20, Foreign: seed%2 == 0}
-				submit(KindStage)(EncodePart(Part{Restore: 7, Bytes: backupOf(seed + seed%3)}))
-				submit(KindPrepareRestore)(EncodeRestoreAt(parts, point, nil))
+				parts, point := protocol.Parts{Restore: 7, Count: 1}, protocol.RestorePoint{Floor: 1 << 20, Foreign: seed%2 == 0}
+				submit(protocol.KindStage)(protocol.EncodePart(protocol.Part{Restore: 7, Bytes: backupOf(seed + seed%3)}))
+				submit(protocol.KindPrepareRestore)(protocol.EncodeRestoreAt(parts, point, nil))
 				p := m.State().Preparation
 				if i == 0 {
 					if c.prepare(p); (p.mu.result.restore != nil) != c.decodes {
 						t.Fatalf("%s, seed %d: the preparation has the result %v", name, seed, p.mu.result.restore)
 					}
 				}
-				submit(KindApply)(EncodeBody(Transaction{Operations: []Operation{
-					write(OpSet, word(1), "late", "item"), write(OpSet, word(2), "late", "lock"), write(OpExpire, tree.IntValue(5000)),
+				submit(protocol.KindApply)(protocol.EncodeBody(protocol.Transaction{Operations: []protocol.Operation{
+					write(protocol.OpSet, word(1), "late", "item"), write(protocol.OpSet, word(2), "late", "lock"), write(protocol.OpExpire, tree.IntValue(5000)),
 				}}))
 				if c.replace {
-					submit(KindStage)(EncodePart(Part{Restore: 7, Bytes: backupOf(seed + 100)}))
+					submit(protocol.KindStage)(protocol.EncodePart(protocol.Part{Restore: 7, Bytes: backupOf(seed + 100)}))
 					if i == 1 {
 						if p.Run(t.Context()); p.mu.result.restore != nil {
 							t.Fatalf("seed %d: an obsolete preparation has done its work", seed)
 						}
 					}
 				}
-				submit(KindRestoreAt)(EncodeRestoreAt(parts, point, nil))
+				submit(protocol.KindRestoreAt)(protocol.EncodeRestoreAt(parts, point, nil))
 				if m.State().Preparation != nil || p.Active() {
 					t.Fatalf("%s, seed %d: the restore has not used up the preparation", name, seed)
 				}

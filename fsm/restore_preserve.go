@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -44,10 +45,10 @@ func (s pathSet) covers(path tree.Path) bool {
 func (s State) preserveInto(b Backup) (Backup, []portableLifetime) {
 	temporary, leases := pathSet{}, map[string]uint64{}
 	for _, o := range b.Lives {
-		if o.Kind == OpExpire || o.Kind == OpKeepWhile || o.Kind == OpDelete {
+		if o.Kind == protocol.OpExpire || o.Kind == protocol.OpKeepWhile || o.Kind == protocol.OpDelete {
 			temporary.add(o.Path)
 		}
-		if o.Kind == OpExpire {
+		if o.Kind == protocol.OpExpire {
 			leases[itemKey(o.Path)] = uint64(o.Value.Int())
 		}
 	}
@@ -72,8 +73,8 @@ func (s State) preserveInto(b Backup) (Backup, []portableLifetime) {
 		held = append(held, h)
 		carried.add(h.path)
 	}
-	b.Lives = slices.DeleteFunc(b.Lives, func(o Operation) bool {
-		return o.Kind != OpQuota && (carried.has(o.Path) || copied.covers(o.Path))
+	b.Lives = slices.DeleteFunc(b.Lives, func(o protocol.Operation) bool {
+		return o.Kind != protocol.OpQuota && (carried.has(o.Path) || copied.covers(o.Path))
 	})
 	b.Lives = append(b.Lives, s.carriedDeclarations(b.Tree)...)
 	b.Tree = edit.Tree()
@@ -83,15 +84,15 @@ func (s State) preserveInto(b Backup) (Backup, []portableLifetime) {
 // preservesClaim reports whether h is the lifetime of a claim that a restore preserves: an item of a live
 // recipe whose only rule is its owner.
 func (s State) preservesClaim(h portableLifetime) bool {
-	if s.Level < claimLevel || len(h.rules) != 1 {
+	if s.Level < protocol.ClaimLevel || len(h.rules) != 1 {
 		return false
 	}
-	if s.Level < DeclareLevel {
+	if s.Level < protocol.DeclareLevel {
 		item, _ := s.Tree.Get(h.path)
 		return isClaim(h.path, leafValue(item), h.rules[0].Keeper)
 	}
 	declaration, _ := s.Declared(h.path)
-	return declaration.Class == ClassLive && h.rules[0].Kind == OpKeepWhile
+	return declaration.Class == protocol.ClassLive && h.rules[0].Kind == protocol.OpKeepWhile
 }
 
 // exportLifetimes returns the lifetimes of all items, ancestors before their descendants.
@@ -124,20 +125,20 @@ func (s State) copyItem(edit *tree.Edit, path tree.Path) bool {
 
 // reapplyLifetimes reapplies the lifetimes of the preserved items. It returns the operations that delete the
 // items whose owners did not survive the restore.
-func (d *Draft) reapplyLifetimes(held []portableLifetime) (orphans []Operation) {
+func (d *Draft) reapplyLifetimes(held []portableLifetime) (orphans []protocol.Operation) {
 	for _, h := range held {
 		operations := h.operations()
 		if h.session != 0 {
 			d.session = h.session
-			operations = append(operations, Operation{Kind: OpEphemeral, Path: h.path, Value: tree.IntValue(int64(h.sessionTTL))})
+			operations = append(operations, protocol.Operation{Kind: protocol.OpEphemeral, Path: h.path, Value: tree.IntValue(int64(h.sessionTTL))})
 		}
 		for _, o := range operations {
-			if _, err := d.operate(o); err != nil && o.Kind == OpKeepWhile {
+			if _, err := d.operate(o); err != nil && o.Kind == protocol.OpKeepWhile {
 				h.orphan = true
 			}
 		}
 		if h.orphan {
-			orphans = append(orphans, Operation{Kind: OpDelete, Path: h.path})
+			orphans = append(orphans, protocol.Operation{Kind: protocol.OpDelete, Path: h.path})
 		}
 	}
 	return orphans

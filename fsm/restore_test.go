@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -27,7 +28,7 @@ func mustHave(t *testing.T, m *Machine, want string) {
 // else is restored unchanged.
 func TestRestoreRecreatesItemsAndLifetimes(t *testing.T) {
 	m, b := New(nil), smallBackup(t)
-	if answer := restoreInto(t, m, b); answer.Code != CodeOK || answer.Revision != m.State().Tree.Revision() || answer.Revision <= b.Tree.Revision() {
+	if answer := restoreInto(t, m, b); answer.Code != protocol.CodeOK || answer.Revision != m.State().Tree.Revision() || answer.Revision <= b.Tree.Revision() {
 		t.Errorf("answered %+v, revision %d restored as %d", answer, b.Tree.Revision(), m.State().Tree.Revision())
 	}
 	mustHave(t, m, `{"a":1,"b":[2],"bytes":{"_":"$bytes","base64":"AAE="},"c":{"d":{}},"users":{"list":[1,2.5,"x",null]}}`)
@@ -35,26 +36,26 @@ func TestRestoreRecreatesItemsAndLifetimes(t *testing.T) {
 		t.Errorf("the lease has %d ms left", left)
 	}
 	index := m.State().Index
-	applied(t, m, commandLog(index+1, EncodeTick(1), EncodeTick(1), EncodeTick(6000)))
+	applied(t, m, commandLog(index+1, protocol.EncodeTick(1), protocol.EncodeTick(1), protocol.EncodeTick(6000)))
 	mustHave(t, m, `{"bytes":{"_":"$bytes","base64":"AAE="},"c":{"d":{}},"users":{"list":[1,2.5,"x",null]}}`)
 	session := opened(t, m, index+2)
-	applied(t, m, commandLog(index+3, applyCommand(Header{session, 1, 1}, nil, []Operation{{Kind: OpRemove, Path: tree.Path{"c"}}})))
+	applied(t, m, commandLog(index+3, applyCommand(protocol.Header{Session: session, Sequence: 1, Floor: 1}, nil, []protocol.Operation{{Kind: protocol.OpRemove, Path: tree.Path{"c"}}})))
 	mustHave(t, m, `{"bytes":{"_":"$bytes","base64":"AAE="},"left":true}`)
 }
 
 func TestRestoreMergesQuotas(t *testing.T) {
 	withQuotas := func(items uint64, keys ...string) *Machine {
 		m := raised(t, New(nil))
-		var quotas []Operation
+		var quotas []protocol.Operation
 		for _, key := range keys {
-			quotas = append(quotas, Operation{Kind: OpQuota, Path: tree.Path{key}, Value: Quota{Items: items}.Value()})
+			quotas = append(quotas, protocol.Operation{Kind: protocol.OpQuota, Path: tree.Path{key}, Value: Quota{Items: items}.Value()})
 		}
-		applied(t, m, commandLog(3, applyCommand(Header{opened(t, m, 2), 1, 1}, nil, quotas)))
+		applied(t, m, commandLog(3, applyCommand(protocol.Header{Session: opened(t, m, 2), Sequence: 1, Floor: 1}, nil, quotas)))
 		return m
 	}
 	saved, m := withQuotas(1, "a", "b").State(), withQuotas(2, "b", "c")
 	restoreInto(t, m, Backup{Tree: saved.Tree, Lives: saved.Lasting()})
-	want := []PathQuota{{tree.Path{"a"}, 0, Quota{Items: 1}}, {tree.Path{"b"}, 0, Quota{Items: 1}}, {tree.Path{"c"}, 0, Quota{Items: 2}}}
+	want := []protocol.PathQuota{{Path: tree.Path{"a"}, Wildcards: 0, Quota: Quota{Items: 1}}, {Path: tree.Path{"b"}, Wildcards: 0, Quota: Quota{Items: 1}}, {Path: tree.Path{"c"}, Wildcards: 0, Quota: Quota{Items: 2}}}
 	if got := m.State().Quotas(); !reflect.DeepEqual(got, want) {
 		t.Errorf("the quotas are %v, want %v", got, want)
 	}
@@ -67,13 +68,13 @@ func TestBackupOfARestoredStateHasTheSameContent(t *testing.T) {
 		m, again := New(nil), New(nil)
 		m.ApplyBatch(planLogs(t, randomPlan(seed, 2000), everything))
 		items := m.State().Tree
-		lifetimeOps := slices.DeleteFunc(m.State().Lasting(), func(o Operation) bool { return o.Kind == OpDelete || o.Kind == OpOnLeave })
+		lifetimeOps := slices.DeleteFunc(m.State().Lasting(), func(o protocol.Operation) bool { return o.Kind == protocol.OpDelete || o.Kind == protocol.OpOnLeave })
 		restoreInto(t, again, Backup{Tree: items, Lives: lifetimeOps})
 		got := again.State()
 		if !got.Tree.Root().Value().Equal(items.Root().Value()) {
 			t.Fatalf("seed %d: restored %v, want %v", seed, got.Tree.Root().Value(), items.Root().Value())
 		}
-		if !bytes.Equal(appendOperations(nil, got.Lasting()), appendOperations(nil, lifetimeOps)) {
+		if !bytes.Equal(protocol.AppendOperations(nil, got.Lasting()), protocol.AppendOperations(nil, lifetimeOps)) {
 			t.Fatalf("seed %d: the lifetimes are %+v, want %+v", seed, got.Lasting(), lifetimeOps)
 		}
 	}
@@ -83,9 +84,9 @@ func TestRestoreWithAFailedConditionChangesNothing(t *testing.T) {
 	m := smallMachine(t)
 	before := m.State()
 	session := openedAtRestoreLevel(t, m, 4)
-	commands := restoreCommands(t, session, encodeBackup(t, smallBackup(t)), []Condition{{Kind: CondUnmodified, Revision: before.Tree.Revision() - 1}})
+	commands := restoreCommands(t, session, encodeBackup(t, smallBackup(t)), []protocol.Condition{{Kind: protocol.CondUnmodified, Revision: before.Tree.Revision() - 1}})
 	answers := applied(t, m, commandLog(5, commands...))
-	if last := answers[len(answers)-1]; last.Code != CodeConflict || last.At != 1 || last.Detail != before.Tree.Revision() {
+	if last := answers[len(answers)-1]; last.Code != protocol.CodeConflict || last.At != 1 || last.Detail != before.Tree.Revision() {
 		t.Errorf("answered %+v", last)
 	}
 	if m.State().Tree != before.Tree {
@@ -109,12 +110,12 @@ func TestRestoreReplacesAnUnfinishedOne(t *testing.T) {
 	applied(t, m, commandLog(3, first[:3]...))
 	applied(t, m, commandLog(4, second[:2]...))
 	for i, answer := range applied(t, m, commandLog(5, first[3:]...)) {
-		if answer.Code != CodeNotFound {
+		if answer.Code != protocol.CodeNotFound {
 			t.Errorf("command %d of the first one is answered with %+v", i+3, answer)
 		}
 	}
 	answers := applied(t, m, commandLog(6, second[2:]...))
-	if last := answers[len(answers)-1]; last.Code != CodeOK || m.State().Tree.Len() == 0 {
+	if last := answers[len(answers)-1]; last.Code != protocol.CodeOK || m.State().Tree.Len() == 0 {
 		t.Errorf("the second one is answered with %+v", last)
 	}
 	mustHaveNothingStaged(t, m)
@@ -123,11 +124,11 @@ func TestRestoreReplacesAnUnfinishedOne(t *testing.T) {
 func TestUnfinishedRestoreExpires(t *testing.T) {
 	m := New(nil)
 	commands := restoreCommands(t, openedAtRestoreLevel(t, m, 1), encodeBackup(t, smallBackup(t)), nil)
-	applied(t, m, commandLog(2, commands[0], EncodeTick(stagingTTL-1), commands[1], EncodeTick(stagingTTL-1)))
+	applied(t, m, commandLog(2, commands[0], protocol.EncodeTick(stagingTTL-1), commands[1], protocol.EncodeTick(stagingTTL-1)))
 	if _, exists := m.State().Lives.Get(atStaged); !exists {
 		t.Error("it is dropped too early")
 	}
-	applied(t, m, commandLog(3, EncodeTick(1)))
+	applied(t, m, commandLog(3, protocol.EncodeTick(1)))
 	mustHaveNothingStaged(t, m)
 }
 
@@ -138,7 +139,7 @@ func TestRestoreOfACorruptBackupIsRejected(t *testing.T) {
 	data := encodeBackup(t, smallBackup(t))
 	data[len(data)/2] ^= 1
 	answers := applied(t, m, commandLog(5, restoreCommands(t, openedAtRestoreLevel(t, m, 4), data, nil)...))
-	if last := answers[len(answers)-1]; last.Code != CodeInvalid || m.State().Tree != before {
+	if last := answers[len(answers)-1]; last.Code != protocol.CodeInvalid || m.State().Tree != before {
 		t.Errorf("answered %+v", last)
 	}
 }
@@ -150,12 +151,12 @@ func TestRestoreWithADigestMismatchIsRejected(t *testing.T) {
 	end := bytes.Index(data, digest[:]) + len(digest)
 	data[end-1] ^= 1
 	const trailer = 4 + 8 + 8 + len(digest) // see tree/codec.go
-	binary.BigEndian.PutUint32(data[end:], crc32.Checksum(data[end-trailer:end], castagnoli))
+	binary.BigEndian.PutUint32(data[end:], crc32.Checksum(data[end-trailer:end], protocol.Castagnoli))
 	if _, err := DecodeBackup(bytes.NewReader(data)); err == nil || !strings.Contains(err.Error(), "digest") {
 		t.Fatalf("read with %v", err)
 	}
 	answers := applied(t, m, commandLog(5, restoreCommands(t, openedAtRestoreLevel(t, m, 4), data, nil)...))
-	if last := answers[len(answers)-1]; last.Code != CodeInvalid || m.State().Tree != before {
+	if last := answers[len(answers)-1]; last.Code != protocol.CodeInvalid || m.State().Tree != before {
 		t.Errorf("answered %+v", last)
 	}
 }
@@ -171,13 +172,13 @@ func TestRestoreIsDeterministic(t *testing.T) {
 
 		logs := planLogs(t, randomPlan(seed, 1500), everything)
 		index := uint64(len(logs) + 1)
-		logs = append(logs, commandLog(index, openCommand(), EncodeRaise(1)))
+		logs = append(logs, commandLog(index, openCommand(), protocol.EncodeRaise(1)))
 		session := replay(t, New(nil), logs, 0).responses[index-1].(Applied).Answers[0].Detail
 		for i, command := range restoreCommands(t, session, data, nil) {
-			logs = append(logs, commandLog(index+uint64(i)+1, command, EncodeTick(40)))
+			logs = append(logs, commandLog(index+uint64(i)+1, command, protocol.EncodeTick(40)))
 		}
 		after := uint64(len(logs))
-		logs = append(logs, commandLog(after+1, EncodeTick(300)), commandLog(after+2, EncodeTick(300)))
+		logs = append(logs, commandLog(after+1, protocol.EncodeTick(300)), commandLog(after+2, protocol.EncodeTick(300)))
 		mustReplayIdentically(t, logs, int(index), fmt.Sprint("seed ", seed))
 	}
 }

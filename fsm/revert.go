@@ -1,85 +1,17 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"fmt"
 	"io"
-	"iter"
 	"math"
 	"slices"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
-// A large revert goes the way of a restore: it is staged, prepared in the background, and switched to in
-// one short step. Its parts hold the operations that turn the item into its past, and not the past
-// itself, so its cost follows the differences. They are applied one by one to a tree that has only that
-// item, and are never all in memory. KindRevert then grafts the result onto the state.
-//
-// Items record the revision that wrote them, so the preparation must know the revert's revision while
-// other commands take the next ones. As for a restore, the command therefore names a floor.
-
-// Revert is the body of a [KindRevert] command, without its conditions.
-type Revert struct {
-	// Path is the item that the operations change, and Parts holds them as [WriteRevert] encodes them.
-	Path  tree.Path
-	Parts Parts
-	// Floor is the lowest revision that the revert may get, at most [MaxRestoreFloor]. A [Preparation] is
-	// of no use once another change has taken that revision.
-	Floor uint64
-	// Memory is the most that the revert adds to [State.Memory]; see [State.RevertedMemory].
-	Memory uint64
-}
-
-// EncodeRevert returns the body of a [KindRevert] or [KindPrepareRevert] command that takes effect only if
-// all conditions hold. It returns the same errors as [EncodeBody].
-func EncodeRevert(r Revert, conditions []Condition) ([]byte, error) {
-	if err := (Command{Kind: KindRevert, Path: r.Path, Point: RestorePoint{Floor: r.Floor}}).Validate(); err != nil {
-		return nil, err
-	}
-	body, err := EncodeApplyStaged(r.Parts, r.Memory, conditions)
-	return append(tree.AppendPath(binary.AppendUvarint(nil, r.Floor), r.Path), body...), err
-}
-
-// revertSectionBytes is the size at which WriteRevert begins a new checksummed section.
-const revertSectionBytes = 64 << 10
-
-// WriteRevert writes valid operations to w, as the content of the parts of a [KindRevert] command for
-// path. They must be at or below path, and of the kinds [OpSet], [OpPut], [OpInsert], [OpDelete], [OpPersist]
-// and [OpDeclare]. The encoding of each must not exceed [MaxCommandBytes] by more than a half. WriteRevert
-// fails only if w fails. It omits Spares: from [ProtectLevel] on, the whole command has [SpareTemporary].
-func WriteRevert(w io.Writer, path tree.Path, operations iter.Seq[Operation]) error {
-	var section []byte
-	previous := path
-	for o := range operations {
-		// An operation omits the keys that it shares with the previous one. Long paths could otherwise
-		// make the parts far larger than the items.
-		shared := 0
-		for shared < min(len(previous), len(o.Path)) && previous[shared] == o.Path[shared] {
-			shared++
-		}
-		previous, o.Path = o.Path, o.Path[shared:]
-		section = tree.AppendPath(append(binary.AppendUvarint(section, uint64(shared)), byte(o.Kind)), o.Path)
-		if o.Kind.CarriesValue() {
-			section = tree.AppendValue(section, o.Value)
-		}
-		if len(section) >= revertSectionBytes {
-			if _, err := w.Write(appendChecksummed(nil, section)); err != nil {
-				return err
-			}
-			section = section[:0]
-		}
-	}
-	var end []byte
-	if len(section) > 0 {
-		end = appendChecksummed(nil, section)
-	}
-	_, err := w.Write(appendChecksummed(end, nil))
-	return err
-}
-
 // readRevert is the inverse of WriteRevert. It calls apply with each operation, until that fails.
-func readRevert(source io.Reader, path tree.Path, apply func(Operation) error) error {
+func readRevert(source io.Reader, path tree.Path, apply func(protocol.Operation) error) error {
 	for previous := path; ; {
 		section, err := readChecksummed(source, 2*MaxCommandBytes)
 		if err != nil {
@@ -88,9 +20,9 @@ func readRevert(source io.Reader, path tree.Path, apply func(Operation) error) e
 		if len(section) == 0 {
 			return nil
 		}
-		for d := (decoder{rest: section}); len(d.rest) > 0; {
-			shared, o := d.uvarint(), decodeFlatOperation(&d)
-			if d.err != nil || shared < uint64(len(path)) || shared > uint64(len(previous)) {
+		for d := (protocol.Decoder{Rest: section}); len(d.Rest) > 0; {
+			shared, o := d.Uvarint(), protocol.DecodeFlatOperation(&d)
+			if d.Err != nil || shared < uint64(len(path)) || shared > uint64(len(previous)) {
 				return fmt.Errorf("%w: staged revert: malformed operation", tree.ErrInvalid)
 			}
 			o.Path = slices.Concat(previous[:shared], o.Path)
@@ -104,7 +36,7 @@ func readRevert(source io.Reader, path tree.Path, apply func(Operation) error) e
 	}
 }
 
-var revertKinds = []OperationKind{OpSet, OpPut, OpInsert, OpDelete, OpPersist, OpDeclare}
+var revertKinds = []protocol.OperationKind{protocol.OpSet, protocol.OpPut, protocol.OpInsert, protocol.OpDelete, protocol.OpPersist, protocol.OpDeclare}
 
 // revertInputs is all that the work of a revert depends on, beside its path and its parts.
 type revertInputs struct {
@@ -114,7 +46,7 @@ type revertInputs struct {
 	limits          Settings
 }
 
-func (d *Draft) revertInputs(c Command) revertInputs {
+func (d *Draft) revertInputs(c protocol.Command) revertInputs {
 	item, _ := d.edit.Get(c.Path)
 	return revertInputs{max(d.edit.Revision()+1, c.Point.Floor), item.Created(), item.Newest(), d.limits()}
 }
@@ -126,18 +58,18 @@ type builtRevert struct {
 	// emptied is as in Draft.
 	emptied []tree.Path
 	// lifetimes lists the OpPersist and OpDeclare operations.
-	lifetimes []Operation
+	lifetimes []protocol.Operation
 }
 
 // buildRevert applies the operations in source to the item that base has at path.
 func buildRevert(base *tree.Tree, path tree.Path, in revertInputs, source io.Reader) (*builtRevert, error) {
 	d, built := NewDraft(base.Extract(in.revision-1, path)), new(builtRevert)
-	err := readRevert(source, path, func(o Operation) error {
-		if o.Kind == OpPersist || o.Kind == OpDeclare {
+	err := readRevert(source, path, func(o protocol.Operation) error {
+		if o.Kind == protocol.OpPersist || o.Kind == protocol.OpDeclare {
 			built.lifetimes = append(built.lifetimes, o)
 			return nil
 		}
-		if err := in.limits.check(o, Settings{}); err != nil {
+		if err := in.limits.Check(o, Settings{}); err != nil {
 			return err
 		}
 		_, err := d.operate(o)
@@ -155,7 +87,7 @@ func buildRevert(base *tree.Tree, path tree.Path, in revertInputs, source io.Rea
 // revert applies a KindRevert. p may be nil. A rejection names the revert as one operation after the
 // conditions. As for a restore, the cost is bounded by the size of the parts, which the leader has admitted.
 // From ProtectLevel on, the command also visits each lifetime at or below its path once, and each match of a quota pattern.
-func (d *Draft) revert(c Command, p *Preparation) Answer {
+func (d *Draft) revert(c protocol.Command, p *Preparation) protocol.Answer {
 	source, rejection := d.takeStaged(c)
 	if source == nil {
 		return rejection
@@ -168,14 +100,14 @@ func (d *Draft) revert(c Command, p *Preparation) Answer {
 	}
 	defer d.removed.reset()
 	d.cost.spent, d.created, d.written, d.reasons = math.MinInt64/2, 0, nil, Reasons(0).With(ReasonTransaction)
-	backlog, put := d.hasBacklog(), []Operation{{Kind: OpPut, Path: c.Path}}
+	backlog, put := d.hasBacklog(), []protocol.Operation{{Kind: protocol.OpPut, Path: c.Path}}
 	undo, before := d.savepoint()
 	if err == nil {
 		err = d.graft(put[0], built)
 	}
 	if err != nil {
 		undo()
-		return Answer{Code: codeOf(err), At: uint32(len(c.Conditions) + 1), Results: limitValue(err), Revision: d.edit.Revision()}
+		return protocol.Answer{Code: protocol.CodeOf(err), At: uint32(len(c.Conditions) + 1), Results: limitValue(err), Revision: d.edit.Revision()}
 	}
 	reverted, _ := d.edit.Get(c.Path)
 	unlimited := d.cost.spent
@@ -193,12 +125,12 @@ func (d *Draft) revert(c Command, p *Preparation) Answer {
 	d.grafted = built.tree != nil
 	d.finishChange()
 	d.grafted = false
-	return d.answerWith(CodeOK)
+	return d.answerWith(protocol.CodeOK)
 }
 
 // graft puts a built item in place, and does for lifetimes what its operations would have done. put
 // stands for those operations.
-func (d *Draft) graft(put Operation, built *builtRevert) error {
+func (d *Draft) graft(put protocol.Operation, built *builtRevert) error {
 	if built.tree != nil {
 		if _, exists := built.tree.Get(put.Path); exists {
 			if err := d.checkNoLeafOnPath(put); err != nil {
@@ -209,7 +141,7 @@ func (d *Draft) graft(put Operation, built *builtRevert) error {
 		if err != nil {
 			return err
 		}
-		d.noteRemovedBy(Operation{Kind: OpDelete, Path: put.Path}) // any part of the item may be removed
+		d.noteRemovedBy(protocol.Operation{Kind: protocol.OpDelete, Path: put.Path}) // any part of the item may be removed
 		d.edit.Graft(put.Path, built.tree)
 		d.dropDeclarations(put)
 		d.endRemoved(put)
@@ -229,7 +161,7 @@ func (d *Draft) graft(put Operation, built *builtRevert) error {
 func (s State) RevertedMemory(t *tree.Tree, path tree.Path, persist []tree.Path, declare []Declaration) int64 {
 	d := s.draft()
 	for _, at := range persist {
-		_ = d.persist(Operation{Kind: OpPersist, Path: at}) // the revert reports a missing item
+		_ = d.persist(protocol.Operation{Kind: protocol.OpPersist, Path: at}) // the revert reports a missing item
 	}
 	d.edit.Graft(path, t)
 	for _, declaration := range declare {

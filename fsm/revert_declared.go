@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -21,7 +22,7 @@ import (
 // past it has changed, and an error if one has displaced past data.
 func (s State) keepSequences(edit *tree.Edit, path tree.Path) (kept []Declaration, obstacle error) {
 	for d := range s.Declarations(DeclarationFilter{Prefix: path}) {
-		if d.Class != ClassSequence {
+		if d.Class != protocol.ClassSequence {
 			continue
 		}
 		old, _ := edit.Get(d.Path)
@@ -34,17 +35,17 @@ func (s State) keepSequences(edit *tree.Edit, path tree.Path) (kept []Declaratio
 }
 
 // Keep merges the item that s has at path, which belongs to the recipe d, into edit, which has the target of a revert.
-// It returns an error that wraps [ErrWrongKind] if that has displaced other data.
+// It returns an error that wraps [protocol.ErrWrongKind] if that has displaced other data.
 func (s State) Keep(edit *tree.Edit, d Declaration, path tree.Path) (obstacle error) {
 	old, _ := edit.Get(path)
 	now, _ := s.Tree.Get(path)
 	if old.Kind() == tree.Object && now.Kind() == tree.Object {
 		return edit.Set(path, now.Value())
 	}
-	own := old.Created() == now.Created() || !hasLeaves(old) || old.Kind() == now.Kind() || d.Class == ClassSequence && old.Kind() == tree.Int
+	own := old.Created() == now.Created() || !hasLeaves(old) || old.Kind() == now.Kind() || d.Class == protocol.ClassSequence && old.Kind() == tree.Int
 	if displaced := s.displacedBy(edit.Get, path); displaced != nil && (len(displaced) < len(path) || !own) {
 		obstacle = fmt.Errorf("%w: the past value of %v cannot exist together with the recipe of kind %q at %v; wait until that is gone, remove it, or revert other paths",
-			ErrWrongKind, displaced, d.Kind, d.Path)
+			protocol.ErrWrongKind, displaced, d.Kind, d.Path)
 	}
 	return cmp.Or(obstacle, s.copyWithAncestors(edit, path))
 }

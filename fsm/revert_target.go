@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -34,7 +35,7 @@ type RevertTarget struct {
 	// Kept lists the sequences that the revert does not take back to the past; see [Class].
 	Kept []Declaration
 	// Obstacle, if not nil, names a temporary item or a recipe that has displaced past data in Tree. It wraps
-	// [ErrWrongKind].
+	// [protocol.ErrWrongKind].
 	Obstacle error
 }
 
@@ -65,7 +66,7 @@ func (s State) RevertTarget(past *tree.Tree, path tree.Path, persists func(tree.
 			}
 			if displaced != nil && target.Obstacle == nil {
 				target.Obstacle = fmt.Errorf("%w: the past value of %v cannot exist together with %v, which is leased or ephemeral; wait until that item is gone, remove it, or revert other paths",
-					ErrWrongKind, displaced, item.path)
+					protocol.ErrWrongKind, displaced, item.path)
 			}
 		}
 		target.Obstacle, copied = cmp.Or(target.Obstacle, s.copyWithAncestors(edit, item.path)), item.path
@@ -116,11 +117,11 @@ func (s State) hasLiveHolder(of lifetime) bool {
 
 // isQueued reports whether the temporary item at path is in a container that has only the entries of a recipe.
 func (s State) isQueued(path tree.Path) bool {
-	if s.Level < DeclareLevel {
+	if s.Level < protocol.DeclareLevel {
 		return s.hasQueuedShape(path)
 	}
 	declaration, _ := s.Declared(path)
-	return declaration.Class == ClassLive && len(declaration.Path) == len(path)-1
+	return declaration.Class == protocol.ClassLive && len(declaration.Path) == len(path)-1
 }
 
 // firstRemovedChild returns the path of a child that the item at path has in past, but not in s, or nil. From
@@ -129,7 +130,7 @@ func (s State) firstRemovedChild(past *tree.Tree, path tree.Path) tree.Path {
 	old, _ := past.Get(path)
 	now, _ := s.Tree.Get(path)
 	for key, child := range old.Children() {
-		if s.Level >= NestingLevel && (!child.IsLeaf() || old.Created() == now.Created()) {
+		if s.Level >= protocol.NestingLevel && (!child.IsLeaf() || old.Created() == now.Created()) {
 			continue
 		}
 		if _, exists := now.Child(key); !exists {
@@ -184,7 +185,7 @@ func (s State) copyWithAncestors(edit *tree.Edit, path tree.Path) error {
 		}
 	}
 	if !s.copyItem(edit, path) {
-		return fmt.Errorf("%w: cannot keep the leased or ephemeral item %v", ErrWrongKind, path)
+		return fmt.Errorf("%w: cannot keep the leased or ephemeral item %v", protocol.ErrWrongKind, path)
 	}
 	return nil
 }

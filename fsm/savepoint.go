@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -30,26 +31,26 @@ func (d *Draft) savepoint() (undo func(), present tree.Mark) {
 const maxInfallible = 6
 
 // onlyFirstCanFail reports whether all operations are certain to succeed if the first one does, provided
-// that MaxCost does not stop them. That exemption makes the result a rule of infallibleLevel.
-func (d *Draft) onlyFirstCanFail(operations []Operation) bool {
-	if d.level < infallibleLevel || len(operations) < 2 || len(operations) > maxInfallible {
+// that MaxCost does not stop them. That exemption makes the result a rule of InfallibleLevel.
+func (d *Draft) onlyFirstCanFail(operations []protocol.Operation) bool {
+	if d.level < protocol.InfallibleLevel || len(operations) < 2 || len(operations) > maxInfallible {
 		return false
 	}
 	first := operations[0]
-	stores := len(first.Path) > 0 && slices.Contains([]OperationKind{OpSet, OpInsert, OpUpdate, OpReplace, OpPut, OpCreate}, first.Kind)
+	stores := len(first.Path) > 0 && slices.Contains([]protocol.OperationKind{protocol.OpSet, protocol.OpInsert, protocol.OpUpdate, protocol.OpReplace, protocol.OpPut, protocol.OpCreate}, first.Kind)
 	for i, o := range operations[1:] {
 		switch o.Kind {
-		case OpDeclare: // already admitted
-		case OpExpire, OpEphemeral:
+		case protocol.OpDeclare: // already admitted
+		case protocol.OpExpire, protocol.OpEphemeral:
 			if !stores || !o.OfWritten() && !o.Path.Equal(first.Path) {
 				return false
 			}
 			// The first operation turns no ancestor of its item into an array.
-			if d.level >= ProtectLevel && d.inArray(first.Path) {
+			if d.level >= protocol.ProtectLevel && d.inArray(first.Path) {
 				return false
 			}
-		case OpRemove, OpDelete:
-			if o.Spares > 0 || first.Kind != OpRemove && first.Kind != OpDelete || o.Kind == OpRemove && !d.outlasts(o.Path, operations[:i+1]) {
+		case protocol.OpRemove, protocol.OpDelete:
+			if o.Spares > 0 || first.Kind != protocol.OpRemove && first.Kind != protocol.OpDelete || o.Kind == protocol.OpRemove && !d.outlasts(o.Path, operations[:i+1]) {
 				return false
 			}
 		default:
@@ -60,7 +61,7 @@ func (d *Draft) onlyFirstCanFail(operations []Operation) bool {
 }
 
 // outlasts reports whether an item exists at path after the given removals and declarations.
-func (d *Draft) outlasts(path tree.Path, removals []Operation) bool {
+func (d *Draft) outlasts(path tree.Path, removals []protocol.Operation) bool {
 	_, exists := d.edit.Get(path)
-	return exists && !slices.ContainsFunc(removals, func(o Operation) bool { return o.Kind != OpDeclare && path.HasPrefix(o.Path) })
+	return exists && !slices.ContainsFunc(removals, func(o protocol.Operation) bool { return o.Kind != protocol.OpDeclare && path.HasPrefix(o.Path) })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -135,7 +136,7 @@ func (r *scriptRun) describe(response any, commands []scriptCommand) string {
 }
 
 // describeSuccess formats the branch and the results of a successful command.
-func describeSuccess(a Answer) string {
+func describeSuccess(a protocol.Answer) string {
 	text := "ok"
 	if a.Else {
 		text = fmt.Sprintf("else, as condition %d does not hold", a.At)

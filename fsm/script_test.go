@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -89,7 +90,7 @@ func (b block) lines() []string {
 type scriptCommand struct {
 	encoded     []byte
 	opens       string
-	transaction Transaction
+	transaction protocol.Transaction
 }
 
 // command parses one line of an entry:
@@ -112,16 +113,16 @@ func (r *scriptRun) command(line string) scriptCommand {
 		return scriptCommand{encoded: openCommand(), opens: rest}
 	case verb == "resolve":
 		name, sequence, _ := strings.Cut(rest, ".")
-		header := Header{Session: r.sessions[name], Sequence: r.number(sequence)}
-		return scriptCommand{encoded: AppendCommand(nil, KindResolve, header, nil)}
+		header := protocol.Header{Session: r.sessions[name], Sequence: r.number(sequence)}
+		return scriptCommand{encoded: protocol.AppendCommand(nil, protocol.KindResolve, header, nil)}
 	case verb == "tick":
-		return scriptCommand{encoded: EncodeTick(r.number(rest))}
+		return scriptCommand{encoded: protocol.EncodeTick(r.number(rest))}
 	case verb == "raise":
-		return scriptCommand{encoded: EncodeRaise(Level(r.number(rest)))}
+		return scriptCommand{encoded: protocol.EncodeRaise(protocol.Level(r.number(rest)))}
 	case verb == "refresh":
-		return scriptCommand{encoded: AppendCommand(nil, KindRefresh, Header{Session: r.sessions[rest]}, nil)}
+		return scriptCommand{encoded: protocol.AppendCommand(nil, protocol.KindRefresh, protocol.Header{Session: r.sessions[rest]}, nil)}
 	case verb == "leave":
-		return scriptCommand{encoded: AppendCommand(nil, KindLeave, Header{Session: r.sessions[rest]}, nil)}
+		return scriptCommand{encoded: protocol.AppendCommand(nil, protocol.KindLeave, protocol.Header{Session: r.sessions[rest]}, nil)}
 	case verb == "raw":
 		data, err := hex.DecodeString(strings.ReplaceAll(rest, " ", ""))
 		r.must(err)
@@ -148,11 +149,11 @@ func (r *scriptRun) command(line string) scriptCommand {
 
 // header consumes "@NAME.SEQUENCE/FLOOR " from the line. A line without it gets the next sequence
 // number of the default session, with no other result outstanding.
-func (r *scriptRun) header(line *string) Header {
+func (r *scriptRun) header(line *string) protocol.Header {
 	text, ok := strings.CutPrefix(*line, "@")
 	if !ok {
 		r.sequence++
-		return Header{Session: r.sessions[ownSession], Sequence: r.sequence, Floor: r.sequence}
+		return protocol.Header{Session: r.sessions[ownSession], Sequence: r.sequence, Floor: r.sequence}
 	}
 	text, *line, _ = strings.Cut(text, " ")
 	name, numbers, _ := strings.Cut(text, ".")
@@ -160,7 +161,7 @@ func (r *scriptRun) header(line *string) Header {
 	if !given {
 		floor = "1"
 	}
-	return Header{Session: r.sessions[name], Sequence: r.number(sequence), Floor: r.number(floor)}
+	return protocol.Header{Session: r.sessions[name], Sequence: r.number(sequence), Floor: r.number(floor)}
 }
 
 func (r *scriptRun) number(text string) uint64 {
@@ -171,42 +172,42 @@ func (r *scriptRun) number(text string) uint64 {
 
 // condition parses "kind path rest". For a result condition, rest is the query relative to path, "
 // = ", and the expected result or "nothing".
-func (r *scriptRun) condition(text string) Condition {
+func (r *scriptRun) condition(text string) protocol.Condition {
 	word, path, rest := r.words(text)
-	kind, known := ConditionKindOf(word)
+	kind, known := protocol.ConditionKindOf(word)
 	if !known {
 		r.must(fmt.Errorf("unknown condition %q", word))
 	}
-	c := Condition{Kind: kind, Path: parsePath(r.t, path)}
+	c := protocol.Condition{Kind: kind, Path: parsePath(r.t, path)}
 	switch {
 	case kind.CarriesRevision():
 		c.Revision = r.number(rest)
-	case kind == CondEquals:
+	case kind == protocol.CondEquals:
 		c.Value = parseValue(r.t, rest)
-	case kind == CondResult:
+	case kind == protocol.CondResult:
 		form, result, _ := strings.Cut(rest, " = ")
 		query, err := tree.ParseQuery([]byte(form))
 		r.must(err)
 		c.Query, c.Path = query.At(c.Path), nil
-		c.Sum = SumResult(tree.NullValue(), false)
+		c.Sum = protocol.SumResult(tree.NullValue(), false)
 		if result != "nothing" {
-			c.Sum = SumResult(parseValue(r.t, result), true)
+			c.Sum = protocol.SumResult(parseValue(r.t, result), true)
 		}
 	}
 	return c
 }
 
-func (r *scriptRun) operation(text string) Operation {
+func (r *scriptRun) operation(text string) protocol.Operation {
 	word, path, rest := r.words(text)
-	kind, known := OperationKindOf(word)
+	kind, known := protocol.OperationKindOf(word)
 	if !known {
 		r.must(fmt.Errorf("unknown operation %q", word))
 	}
-	o := Operation{Kind: kind, Path: parsePath(r.t, path)}
+	o := protocol.Operation{Kind: kind, Path: parsePath(r.t, path)}
 	switch {
-	case kind == OpKeepWhile:
+	case kind == protocol.OpKeepWhile:
 		o.Keeper = parsePath(r.t, rest)
-	case kind == OpOnLeave && rest != "":
+	case kind == protocol.OpOnLeave && rest != "":
 		for part := range strings.SplitSeq(rest, " & ") {
 			o.Leave = append(o.Leave, r.operation(part))
 		}

@@ -7,29 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
-)
-
-const (
-	// MaxSessions is the maximum number of open sessions below feature level 3. A node
-	// opens one with its first write after a start. A full table evicts the least
-	// recently used session, whose node then opens a new one.
-	MaxSessions = 1024
-	// MaxSessionsAtLevel3 replaces MaxSessions from feature level 3 on, for mirrors that
-	// come and go. Sessions that own ephemeral items are then evicted last.
-	MaxSessionsAtLevel3 = 8192
-	// SessionTTL is how long an unused session is kept, in milliseconds on the
-	// replicated clock: one day. An idle node then opens a new session transparently. A
-	// node that was partitioned for that long can no longer learn the outcome of its
-	// last writes.
-	SessionTTL = 24 * 60 * 60 * 1000
-	// MaxWindow is the maximum number of commands of one session that may await their
-	// results: Header.Sequence < Header.Floor + MaxWindow. Full windows in all sessions
-	// would take more than 5 GiB, so nodes keep far fewer commands in flight.
-	MaxWindow = 1 << 16
-	// sessionsPerEntry is the number of session IDs reserved for each log index. An
-	// entry that opens more sessions uses the IDs of the following entries.
-	sessionsPerEntry = 1 << 10
 )
 
 // session is the replicated identity of one running node, with the results that the
@@ -52,7 +31,7 @@ type session struct {
 // slot holds the result for one sequence number, once the command has been applied or cancelled.
 type slot struct {
 	answered bool
-	answer   Answer
+	answer   protocol.Answer
 	// packed replaces answer if it has many results: it is the encoded answer. As values, the results
 	// can take eight times the size of their command, and the limit on the commands in flight
 	// would not bound them well.
@@ -63,19 +42,19 @@ type slot struct {
 const unpackedResults = 16
 
 // slotOf returns a slot that holds a.
-func slotOf(a Answer) slot {
+func slotOf(a protocol.Answer) slot {
 	if len(a.Results) <= unpackedResults {
 		return slot{answered: true, answer: a}
 	}
-	return slot{answered: true, packed: string(appendAnswer(nil, a))}
+	return slot{answered: true, packed: string(protocol.AppendAnswer(nil, a))}
 }
 
 // result returns the answer that s holds.
-func (s slot) result() Answer {
+func (s slot) result() protocol.Answer {
 	if s.packed == "" {
 		return s.answer
 	}
-	return decodeAnswer(&decoder{rest: []byte(s.packed)})
+	return protocol.DecodeAnswer(&protocol.Decoder{Rest: []byte(s.packed)})
 }
 
 // sessionTable holds all sessions. Only the apply goroutine uses it; freeze
@@ -105,7 +84,7 @@ func (t *sessionTable) open(index uint64, capacity int) uint64 {
 	if len(t.sessions) >= capacity {
 		delete(t.sessions, t.oldest())
 	}
-	t.last = max(t.last+1, index*sessionsPerEntry)
+	t.last = max(t.last+1, index*protocol.SessionsPerEntry)
 	t.sessions[t.last] = &session{id: t.last, lastIndex: index, lastActive: t.now, floor: 1, epoch: t.epoch}
 	return t.last
 }
@@ -117,7 +96,7 @@ func (t *sessionTable) skipTo(micros uint64) { t.last = max(t.last, micros) }
 // tick sets the clock and expires the sessions that were idle for SessionTTL.
 func (t *sessionTable) tick(now uint64) {
 	t.now = now
-	maps.DeleteFunc(t.sessions, func(_ uint64, s *session) bool { return now-s.lastActive >= SessionTTL })
+	maps.DeleteFunc(t.sessions, func(_ uint64, s *session) bool { return now-s.lastActive >= protocol.SessionTTL })
 }
 
 // oldest returns the ID of the least recently used session.
@@ -144,13 +123,13 @@ func compareUse(a, b *session) int {
 // claim returns the result slot for a command and advances the session's floor. The
 // slot is valid if the code is CodeOK. If it already holds a result, the command is
 // a retry.
-func (t *sessionTable) claim(h Header, index uint64) (*slot, Code) {
+func (t *sessionTable) claim(h protocol.Header, index uint64) (*slot, protocol.Code) {
 	s := t.mutable(h.Session)
 	if s == nil {
-		return nil, CodeUnknownSession
+		return nil, protocol.CodeUnknownSession
 	}
-	if h.Floor == 0 || h.Sequence < h.Floor || h.Sequence-h.Floor >= MaxWindow {
-		return nil, CodeInvalid
+	if h.Floor == 0 || h.Sequence < h.Floor || h.Sequence-h.Floor >= protocol.MaxWindow {
+		return nil, protocol.CodeInvalid
 	}
 	s.lastIndex, s.lastActive = index, t.now
 	s.advanceFloor(h.Floor)
@@ -159,17 +138,14 @@ func (t *sessionTable) claim(h Header, index uint64) (*slot, Code) {
 
 // AnswerOf returns the stored result of a command, if the machine has applied the command and still retains the result.
 // It must not be called concurrently with the methods that apply entries. It is exported for gstate's own packages.
-func (m *Machine) AnswerOf(session, sequence uint64) (answer Answer, found bool) {
+func (m *Machine) AnswerOf(session, sequence uint64) (answer protocol.Answer, found bool) {
 	s := m.sessions.sessions[session]
 	if s == nil || sequence < s.floor || sequence-s.floor >= uint64(len(s.answers)) {
-		return Answer{}, false
+		return protocol.Answer{}, false
 	}
 	stored := &s.answers[sequence-s.floor]
 	return stored.result(), stored.answered
 }
-
-// HeaderOf returns the header of an encoded command that has passed [CheckKind]. It is exported for gstate's own packages.
-func HeaderOf(command []byte) Header { return (&decoder{rest: command[1:]}).header() }
 
 // touch records activity in a session.
 func (t *sessionTable) touch(session, index uint64) {
@@ -180,32 +156,32 @@ func (t *sessionTable) touch(session, index uint64) {
 
 // find is like claim, for KindResolve. It changes neither the session's floor nor
 // its last use.
-func (t *sessionTable) find(h Header) (*slot, Code) {
+func (t *sessionTable) find(h protocol.Header) (*slot, protocol.Code) {
 	s := t.mutable(h.Session)
 	switch {
 	case s == nil:
-		return nil, CodeUnknownSession
+		return nil, protocol.CodeUnknownSession
 	case h.Floor != 0 || h.Sequence == 0:
-		return nil, CodeInvalid
-	case h.Sequence >= s.floor+MaxWindow:
-		return nil, CodeUnknownSession // beyond the window, so never sent
+		return nil, protocol.CodeInvalid
+	case h.Sequence >= s.floor+protocol.MaxWindow:
+		return nil, protocol.CodeUnknownSession // beyond the window, so never sent
 	}
 	return s.slot(h.Sequence)
 }
 
 // slot returns the slot for a sequence number, extending the window if necessary.
-func (s *session) slot(sequence uint64) (*slot, Code) {
+func (s *session) slot(sequence uint64) (*slot, protocol.Code) {
 	if sequence < s.floor {
-		return nil, CodeAnswered
+		return nil, protocol.CodeAnswered
 	}
 	position := sequence - s.floor
-	if position >= MaxWindow {
-		return nil, CodeInvalid
+	if position >= protocol.MaxWindow {
+		return nil, protocol.CodeInvalid
 	}
 	for uint64(len(s.answers)) <= position {
 		s.answers = append(s.answers, slot{})
 	}
-	return &s.answers[position], CodeOK
+	return &s.answers[position], protocol.CodeOK
 }
 
 // mutable returns a session that may be modified, copying it if a snapshot shares it.
@@ -287,44 +263,44 @@ func (f frozenSessions) append(dst []byte) []byte {
 }
 
 func appendSlot(dst []byte, s slot) []byte {
-	dst = append(dst, flagByte(s.answered))
+	dst = append(dst, protocol.FlagByte(s.answered))
 	if !s.answered {
 		return dst
 	}
 	if s.packed != "" {
 		return append(dst, s.packed...)
 	}
-	return appendAnswer(dst, s.answer)
+	return protocol.AppendAnswer(dst, s.answer)
 }
 
-func decodeSlot(d *decoder) slot {
-	if !d.flag() {
+func decodeSlot(d *protocol.Decoder) slot {
+	if !d.Flag() {
 		return slot{}
 	}
-	return slotOf(decodeAnswer(d))
+	return slotOf(protocol.DecodeAnswer(d))
 }
 
-func decodeSession(d *decoder) *session {
+func decodeSession(d *protocol.Decoder) *session {
 	return &session{
-		id:         d.uvarint(),
-		lastIndex:  d.uvarint(),
-		lastActive: d.uvarint(),
-		floor:      d.uvarint(),
-		answers:    decodeList(d, MaxWindow, decodeSlot),
+		id:         d.Uvarint(),
+		lastIndex:  d.Uvarint(),
+		lastActive: d.Uvarint(),
+		floor:      d.Uvarint(),
+		answers:    protocol.ReadList(d, protocol.MaxWindow, decodeSlot),
 	}
 }
 
 // decodeSessions decodes what frozenSessions.append wrote; now is the replicated
 // clock. It rejects inconsistent tables, so that the machine can rely on their
 // invariants.
-func decodeSessions(d *decoder, now uint64) *sessionTable {
+func decodeSessions(d *protocol.Decoder, now uint64) *sessionTable {
 	table := newSessionTable()
 	table.now = now
-	table.last = d.uvarint()
+	table.last = d.Uvarint()
 	before := uint64(0)
-	for _, s := range decodeList(d, MaxSessionsAtLevel3, decodeSession) {
+	for _, s := range protocol.ReadList(d, MaxSessionsAtLevel3, decodeSession) {
 		if s.id <= before || s.id > table.last || s.floor == 0 || s.lastActive > now {
-			d.fail(fmt.Errorf("%w: inconsistent session %d (floor %d, last used at %d ms, previous ID %d, highest ID %d)", tree.ErrCorrupt, s.id, s.floor, s.lastActive, before, table.last))
+			d.Fail(fmt.Errorf("%w: inconsistent session %d (floor %d, last used at %d ms, previous ID %d, highest ID %d)", tree.ErrCorrupt, s.id, s.floor, s.lastActive, before, table.last))
 		}
 		table.sessions[s.id] = s
 		before = s.id

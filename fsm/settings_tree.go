@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -58,7 +59,7 @@ func (r *rules) update(settings *tree.Tree) {
 	}
 	list, _ := settings.Get(tree.Path{settingQuotas})
 	if r.quotas == nil || r.list != list {
-		var exact []PathQuota
+		var exact []protocol.PathQuota
 		r.patterns = nil
 		for _, quota := range quotasIn(settings) {
 			if quota.Wildcards == 0 {
@@ -83,27 +84,27 @@ func (d *Draft) limits() Settings {
 }
 
 // levelIn returns the feature level stored in a settings tree.
-func levelIn(settings *tree.Tree) Level {
+func levelIn(settings *tree.Tree) protocol.Level {
 	level, _ := settings.Get(tree.Path{settingLevel})
-	return Level(level.Value().Int())
+	return protocol.Level(level.Value().Int())
 }
 
 // raise sets the feature level, unless it is already at least that high.
-func (b *batch) raise(level Level) {
+func (b *batch) raise(level protocol.Level) {
 	if level > b.state.Level {
 		b.draft.writeSetting(tree.Path{settingLevel}, tree.IntValue(int64(level)))
-		if b.state.Level < removalLevel && level >= removalLevel {
+		if b.state.Level < protocol.RemovalLevel && level >= protocol.RemovalLevel {
 			b.draft.requestSweep() // earlier levels leave the records of removed items behind
 			// Nodes of earlier releases have applied writes and ignored their keys.
 			b.draft.lifetimes.forgetKeysUpTo(b.draft.edit.Revision())
 			b.draft.lifetimes.edit.Commit()
 		}
-		if b.state.Level < DeclareLevel && level >= DeclareLevel {
+		if b.state.Level < protocol.DeclareLevel && level >= protocol.DeclareLevel {
 			b.draft.forgetQuotaBases(tree.Path{settingQuotaBases}) // level 4 lets failed tasks fill the room for good
 		}
 		b.state.Level = level
 		b.draft.setLevel(level)
-		if level >= NestingLevel {
+		if level >= protocol.NestingLevel {
 			b.draft.endIdle()
 			b.draft.lifetimes.edit.Commit()
 		}
@@ -113,7 +114,7 @@ func (b *batch) raise(level Level) {
 // writeSetting writes a value to the settings tree. Null removes the path.
 func (d *Draft) writeSetting(path tree.Path, value tree.Value) {
 	// Each write publishes a tree. Its value may hold a long path, which is encoded, hashed and parsed again.
-	d.cost.charge(recordCost + 2*byteCost*int64(value.Size().Bytes))
+	d.cost.charge(protocol.RecordCost + 2*protocol.ByteCost*int64(value.Size().Bytes))
 	edit := d.settings.Edit()
 	err := edit.Delete(path)
 	if err == nil && value.Kind() != tree.Null {
@@ -126,8 +127,8 @@ func (d *Draft) writeSetting(path tree.Path, value tree.Value) {
 }
 
 // setQuota sets the quota of a path or pattern, or removes it.
-func (d *Draft) setQuota(o Operation) error {
-	quota, _ := quotaOf(o.Path, o.Value) // validated
+func (d *Draft) setQuota(o protocol.Operation) error {
+	quota, _ := protocol.QuotaOf(o.Path, o.Value) // validated
 	key, removes := quotaKey(o.Path, quota.Wildcards), quota.Quota == Quota{}
 	_, exists := d.settings.Get(key)
 	list, _ := d.settings.Get(key[:1])
@@ -141,7 +142,7 @@ func (d *Draft) setQuota(o Operation) error {
 	switch {
 	case limits.Value().Equal(o.Value):
 	case quota.Wildcards == 0:
-		d.forgetQuotaBases(quota.baseKey())
+		d.forgetQuotaBases(matchBaseKey(quota))
 		if exists {
 			d.forgetQuotaBases(atMatchBases.Child(key[1])) // a pattern may take over, at another usage
 		}
@@ -158,4 +159,46 @@ func (d *Draft) setQuota(o Operation) error {
 		quotaLimits: o.Value,
 	}))
 	return nil
+}
+
+// Chosen returns the configured cluster settings. Unset fields are 0.
+func (s State) Chosen() Settings { return settingsIn(s.Settings) }
+
+func settingsIn(settings *tree.Tree) Settings {
+	configured, _ := settings.Get(tree.Path{settingConfigured})
+	if configured.Len() == 0 {
+		return Settings{}
+	}
+	s, _ := protocol.SettingsOf(configured.Value()) // validated when stored
+	return s
+}
+
+// updateSettings stores the settings that value contains and leaves the others unchanged.
+func (d *Draft) updateSettings(value tree.Value) {
+	for name, member := range value.Members() {
+		if name == protocol.SettingLeaderZones {
+			d.setLeaderZones(member)
+		} else {
+			d.writeSetting(tree.Path{settingConfigured, name}, member)
+		}
+	}
+}
+
+var atLeaderZones = tree.Path{settingConfigured, protocol.SettingLeaderZones}
+
+// setLeaderZones stores a valid list, unless that is the present one.
+func (d *Draft) setLeaderZones(list tree.Value) {
+	if list.Str() == protocol.NoLeaderZones {
+		list = tree.NullValue()
+	}
+	if stored, _ := d.settings.Get(atLeaderZones); !stored.Value().Equal(list) {
+		d.writeSetting(atLeaderZones, list)
+	}
+}
+
+// LeaderZones returns [Settings].LeaderZones and its version in constant time. The version is 0 without a
+// list. Otherwise it is new after each change, even one back to an earlier list.
+func (s State) LeaderZones() (list string, version uint64) {
+	stored, _ := s.Settings.Get(atLeaderZones)
+	return stored.Value().Str(), stored.Created()
 }

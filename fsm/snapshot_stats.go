@@ -40,7 +40,7 @@ func CountKept(source io.Reader) (Kept, error) {
 
 // Session describes one open session. See [Machine.Sessions].
 type Session struct {
-	// ID is the session's ID, as used in [Header].Session.
+	// ID is the session's ID, as used in [protocol.Header].Session.
 	ID uint64
 	// Used is the index of the last log entry with a command of the session. Silent is
 	// the idle time since then, in milliseconds on the replicated clock.

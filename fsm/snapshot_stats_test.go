@@ -5,12 +5,13 @@ import (
 	"errors"
 	"testing"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 func TestCountKept(t *testing.T) {
 	leased := newLeaser(t)
-	leased.apply(leased.command(Operation{Kind: OpInsert, Path: tree.Path{"x"}}, Operation{Kind: OpExpire, Path: tree.Path{"x"}, Value: tree.IntValue(5)}))
+	leased.apply(leased.command(protocol.Operation{Kind: protocol.OpInsert, Path: tree.Path{"x"}}, protocol.Operation{Kind: protocol.OpExpire, Path: tree.Path{"x"}, Value: tree.IntValue(5)}))
 	for name, c := range map[string]struct {
 		machine *Machine
 		want    Kept

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -22,10 +23,10 @@ func smallMachine(t testing.TB) *Machine {
 	m := New(nil)
 	a, b := opened(t, m, 1), opened(t, m, 2)
 	applied(t, m, commandLog(3,
-		applyCommand(Header{a, 1, 1}, nil, []Operation{set(t, "users", `{"ann":{"age":42},"list":[1,2.5,"x",null]}`)}),
-		applyCommand(Header{a, 3, 1}, []Condition{{Kind: CondMissing, Path: tree.Path{"users"}}}, nil),
-		applyCommand(Header{b, 1, 1}, nil, []Operation{{Kind: OpRemove, Path: tree.Path{"users", "ann"}}}),
-		applyCommand(Header{b, 2, 2}, nil, []Operation{set(t, "bytes", `{"_":"$bytes","base64":"AAE="}`)}),
+		applyCommand(protocol.Header{Session: a, Sequence: 1, Floor: 1}, nil, []protocol.Operation{set(t, "users", `{"ann":{"age":42},"list":[1,2.5,"x",null]}`)}),
+		applyCommand(protocol.Header{Session: a, Sequence: 3, Floor: 1}, []protocol.Condition{{Kind: protocol.CondMissing, Path: tree.Path{"users"}}}, nil),
+		applyCommand(protocol.Header{Session: b, Sequence: 1, Floor: 1}, nil, []protocol.Operation{{Kind: protocol.OpRemove, Path: tree.Path{"users", "ann"}}}),
+		applyCommand(protocol.Header{Session: b, Sequence: 2, Floor: 2}, nil, []protocol.Operation{set(t, "bytes", `{"_":"$bytes","base64":"AAE="}`)}),
 	))
 	return m
 }
@@ -194,10 +195,10 @@ func mustPersist(t *testing.T, snapshot raft.FSMSnapshot, want []byte, entry int
 
 func TestSnapshotOfManySessionsIsRestored(t *testing.T) {
 	m := New(nil)
-	for index := range uint64(MaxSessions + 10) {
+	for index := range uint64(protocol.MaxSessions + 10) {
 		id := opened(t, m, index*2+1)
-		header := Header{id, 1 + index%50, 1}
-		applied(t, m, commandLog(index*2+2, applyCommand(header, nil, []Operation{set(t, fmt.Sprintf("k%d", index), `1`)})))
+		header := protocol.Header{Session: id, Sequence: 1 + index%50, Floor: 1}
+		applied(t, m, commandLog(index*2+2, applyCommand(header, nil, []protocol.Operation{set(t, fmt.Sprintf("k%d", index), `1`)})))
 	}
 	snapshot := persist(t, m)
 	if !bytes.Equal(persist(t, restored(t, snapshot)), snapshot) {

@@ -1,19 +1,16 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"slices"
 	"strings"
 	"sync"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
-// MaxAuthorBytes is the maximum length of an author.
-const MaxAuthorBytes = 128
-
 // Stamp says when a change was made, and by whom. It is the same on all replicas, and zero below
-// [StampLevel].
+// [protocol.StampLevel].
 type Stamp struct {
 	// Time is the leader's clock when it proposed the change, in microseconds since the Unix epoch,
 	// or Previous if that is later. Previous is [State].Time before the change.
@@ -21,33 +18,6 @@ type Stamp struct {
 	// Author is the author of the command. For an automatic removal it is "gstate:" and the first
 	// [Reason], such as "gstate:lease".
 	Author string
-}
-
-// authoredVersion is the version of a command that has its author after the version byte. A command has
-// that form on its way to the leader. The log has each run of equal authors once; see EncodeEntryAt.
-const authoredVersion = 2
-
-// AppendAuthoredCommand is like [AppendCommand], for a command with an author of at most
-// [MaxAuthorBytes]. Unless author is empty, the command requires [StampLevel].
-func AppendAuthoredCommand(dst []byte, kind Kind, header Header, author string, body []byte) []byte {
-	dst = append(slices.Grow(dst, MaxHeaderBytes+1+len(author)+len(body)), byte(kind), commandVersion)
-	if author != "" {
-		dst[len(dst)-1] = authoredVersion
-		dst = append(append(dst, byte(len(author))), author...)
-	}
-	dst = binary.AppendUvarint(dst, header.Session)
-	dst = binary.AppendUvarint(dst, header.Sequence)
-	dst = binary.AppendUvarint(dst, header.Floor)
-	return append(dst, body...)
-}
-
-// cutAuthor returns the author of an encoded command and all that follows it. ok is false if the
-// command has no valid author.
-func cutAuthor(command []byte) (author, rest []byte, ok bool) {
-	if len(command) < 3 || command[1] != authoredVersion || int(command[2]) > min(MaxAuthorBytes, len(command)-3) {
-		return nil, command[min(len(command), 2):], false
-	}
-	return command[3 : 3+command[2]], command[3+command[2]:], true
 }
 
 // nextStamp returns the stamp of the change that was just committed, and advances the state's time.
@@ -94,7 +64,7 @@ func (d *Draft) listFor(records, record tree.Item) *[]lifetime {
 	switch {
 	case isTemporary(records, record):
 		return &d.removed.temporary
-	case d.level >= BoundLevel && isBound(record):
+	case d.level >= protocol.BoundLevel && isBound(record):
 		return &d.removed.bound
 	}
 	return nil
@@ -169,7 +139,7 @@ func (d *Draft) removedAmong(items []lifetime) (paths []tree.Path) {
 
 // completed appends the items of the subtrees to the lists. It adds the automatic removals to the temporary
 // items if the change has removed any, or a lease has expired.
-func (lists removedPaths) completed(subtrees []removedSubtree, expelled []Expelled, expired bool, level Level) removedPaths {
+func (lists removedPaths) completed(subtrees []removedSubtree, expelled []Expelled, expired bool, level protocol.Level) removedPaths {
 	for _, subtree := range subtrees {
 		lists = subtree.appendRemoved(lists, level)
 	}
@@ -182,9 +152,9 @@ func (lists removedPaths) completed(subtrees []removedSubtree, expelled []Expell
 }
 
 // noteLeased tracks the item of o if it is permanent, and o is about to give it a lease or an owner.
-func (d *Draft) noteLeased(o *Operation) {
-	d.removed.persists = d.removed.persists || o.Kind == OpPersist
-	if o.Kind != OpExpire && o.Kind != OpEphemeral && o.Kind != OpKeepWhile || !d.removed.tracked || d.removed.persists {
+func (d *Draft) noteLeased(o *protocol.Operation) {
+	d.removed.persists = d.removed.persists || o.Kind == protocol.OpPersist
+	if o.Kind != protocol.OpExpire && o.Kind != protocol.OpEphemeral && o.Kind != protocol.OpKeepWhile || !d.removed.tracked || d.removed.persists {
 		return
 	}
 	path := o.Path

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -23,30 +23,30 @@ type stamper struct {
 func newStamper(t *testing.T) *stamper {
 	s := &stamper{T: t}
 	s.m = New(func(state State) { s.published = state })
-	s.session = s.apply(1, EncodeRaise(StampLevel), openCommand())[1].Detail
+	s.session = s.apply(1, protocol.EncodeRaise(protocol.StampLevel), openCommand())[1].Detail
 	return s
 }
 
-func (s *stamper) apply(micros int64, commands ...[]byte) []Answer {
+func (s *stamper) apply(micros int64, commands ...[]byte) []protocol.Answer {
 	s.index++
-	result := s.m.Apply(&raft.Log{Index: s.index, Term: 1, Data: EncodeEntryAt(micros, commands)}).(Applied)
+	result := s.m.Apply(&raft.Log{Index: s.index, Term: 1, Data: protocol.EncodeEntryAt(micros, commands)}).(Applied)
 	if result.Err != nil {
 		s.Fatal(result.Err)
 	}
 	return result.Answers
 }
 
-func (s *stamper) command(author string, operations ...Operation) []byte {
-	body, err := EncodeBody(Transaction{Operations: operations})
+func (s *stamper) command(author string, operations ...protocol.Operation) []byte {
+	body, err := protocol.EncodeBody(protocol.Transaction{Operations: operations})
 	if err != nil {
 		s.Fatal(err)
 	}
 	s.sequence++
-	return AppendAuthoredCommand(nil, KindApply, Header{s.session, s.sequence, s.sequence}, author, body)
+	return protocol.AppendAuthoredCommand(nil, protocol.KindApply, protocol.Header{Session: s.session, Sequence: s.sequence, Floor: s.sequence}, author, body)
 }
 
 func (s *stamper) increment(author string) []byte {
-	return s.command(author, Operation{Kind: OpAdd, Path: tree.Path{"n"}, Value: tree.IntValue(1)})
+	return s.command(author, protocol.Operation{Kind: protocol.OpAdd, Path: tree.Path{"n"}, Value: tree.IntValue(1)})
 }
 
 func TestTimeNeverDecreasesAndAuthorsFollowTheirCommands(t *testing.T) {
@@ -72,38 +72,20 @@ func TestTimeNeverDecreasesAndAuthorsFollowTheirCommands(t *testing.T) {
 	}
 }
 
-func TestEntryFormatV2(t *testing.T) {
-	authored := AppendAuthoredCommand(nil, KindLeave, Header{Session: 7}, "anna", nil)
-	entry := EncodeEntryAt(300, [][]byte{authored, authored, openCommand()})
-	mustBeGolden(t, "entry.v2", entry)
-	plain := AppendCommand(nil, KindLeave, Header{Session: 7}, nil)
-	if got, err := DecodeEntry(entry); err != nil || !slices.EqualFunc(got, [][]byte{plain, plain, openCommand()}, slices.Equal) {
-		t.Errorf("read as %x with error %v", got, err)
-	}
-	if _, err := decodeEntry(entry, StampLevel-1); !errors.Is(err, tree.ErrVersion) || !errors.Is(Forwardable(authored, StampLevel-1), tree.ErrVersion) {
-		t.Errorf("an earlier level accepts authors: %v", err)
-	}
-	for n := range 7 {
-		if Forwardable(authored[:n], StampLevel) == nil {
-			t.Errorf("%x is accepted", authored[:n])
-		}
-	}
-}
-
 func TestChangesListTheTemporaryItemsThatTheyRemove(t *testing.T) {
 	for _, others := range []int{0, 2 * fewRemoved} { // the larger removal does not look its items up
 		s, under := newStamper(t), func(key string) tree.Path { return tree.Path{"a", key} }
-		operations := []Operation{
-			{Kind: OpPut, Path: under("leased")}, {Kind: OpExpire, Value: tree.IntValue(1000)},
-			{Kind: OpPut, Path: under("ephemeral")}, {Kind: OpEphemeral, Value: tree.IntValue(1000)},
-			{Kind: OpPut, Path: tree.Path{"dependent"}}, {Kind: OpKeepWhile, Keeper: under("leased")},
-			{Kind: OpPut, Path: tree.Path{"stays"}}, {Kind: OpExpire, Value: tree.IntValue(1000)},
-			{Kind: OpPut, Path: under("owned")}, {Kind: OpKeepWhile, Keeper: tree.Path{"a"}},
+		operations := []protocol.Operation{
+			{Kind: protocol.OpPut, Path: under("leased")}, {Kind: protocol.OpExpire, Value: tree.IntValue(1000)},
+			{Kind: protocol.OpPut, Path: under("ephemeral")}, {Kind: protocol.OpEphemeral, Value: tree.IntValue(1000)},
+			{Kind: protocol.OpPut, Path: tree.Path{"dependent"}}, {Kind: protocol.OpKeepWhile, Keeper: under("leased")},
+			{Kind: protocol.OpPut, Path: tree.Path{"stays"}}, {Kind: protocol.OpExpire, Value: tree.IntValue(1000)},
+			{Kind: protocol.OpPut, Path: under("owned")}, {Kind: protocol.OpKeepWhile, Keeper: tree.Path{"a"}},
 		}
 		for i := range others {
-			operations = append(operations, Operation{Kind: OpPut, Path: under(fmt.Sprint(i))})
+			operations = append(operations, protocol.Operation{Kind: protocol.OpPut, Path: under(fmt.Sprint(i))})
 		}
-		s.apply(2, s.command("", operations...), s.command("", Operation{Kind: OpRemove, Path: tree.Path{"a"}}))
+		s.apply(2, s.command("", operations...), s.command("", protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"a"}}))
 		got := s.published.Changes[1].Effects().Temporary
 		if slices.SortFunc(got, slices.Compare); fmt.Sprint(slices.CompactFunc(got, slices.Equal)) != "[a.ephemeral a.leased dependent]" {
 			t.Errorf("with %d other items: %v", others, got)
@@ -126,8 +108,8 @@ func TestChangeThatExceedsTheJournalCanBeUndone(t *testing.T) {
 	s.m.LimitChanges(largeCommandBytes / 2)
 	for i := range 100 {
 		before, path := s.m.State().Tree, tree.Path{fmt.Sprint(random.IntN(2))}
-		large := Operation{Kind: OpPut, Path: tree.Path{"large"}, Value: tree.BytesValue(make([]byte, largeCommandBytes+i))}
-		s.apply(2, s.increment(""), s.command("", Operation{Kind: OpDelete, Path: path.Child("k")}, Operation{Kind: OpPut, Path: path, Value: value(4)}, large), s.increment(""))
+		large := protocol.Operation{Kind: protocol.OpPut, Path: tree.Path{"large"}, Value: tree.BytesValue(make([]byte, largeCommandBytes+i))}
+		s.apply(2, s.increment(""), s.command("", protocol.Operation{Kind: protocol.OpDelete, Path: path.Child("k")}, protocol.Operation{Kind: protocol.OpPut, Path: path, Value: value(4)}, large), s.increment(""))
 		if len(s.published.Undo) != 3 || s.published.Changes != nil || s.m.State().Undo != nil {
 			t.Fatalf("%d changes to undo", len(s.published.Undo))
 		}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -239,7 +239,7 @@ func (a *Archive) Load(ctx context.Context, decode func(r io.Reader, size int64)
 // blamesReader reports whether a failure to decode a backup lies with the reader. Without a checksum,
 // nothing else tells such a backup from a truncated upload.
 func blamesReader(err error) bool {
-	return errors.Is(err, ErrNoKey) || errors.Is(err, tree.ErrVersion) || errors.Is(err, fsm.ErrQuota) || errors.Is(err, errs.ErrBusy)
+	return errors.Is(err, ErrNoKey) || errors.Is(err, tree.ErrVersion) || errors.Is(err, protocol.ErrQuota) || errors.Is(err, errs.ErrBusy)
 }
 
 // candidates returns the backups that Load tries, in order. It returns at least one, or an error.

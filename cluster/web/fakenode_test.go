@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -217,7 +217,7 @@ func (n *fakeNode) Outcome(_ context.Context, id cluster.WriteID) (cluster.Resul
 	case id.Session == unknownWrite.Session:
 		return cluster.Result{}, &cluster.Error{Operation: "write", Revision: 3, Err: cluster.ErrGivenUp}
 	}
-	return cluster.Result{}, &cluster.Error{Operation: "write", Err: &cluster.UnknownOutcome{ID: id, Err: fsm.ErrUnknownSession}}
+	return cluster.Result{}, &cluster.Error{Operation: "write", Err: &cluster.UnknownOutcome{ID: id, Err: protocol.ErrUnknownSession}}
 }
 
 func (n *fakeNode) Backup(_ context.Context, w io.Writer) (cluster.Backup, error) {

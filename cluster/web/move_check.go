@@ -18,7 +18,7 @@ func (h *handler) checkRelocation(ctx context.Context, c *call, r relocation, t 
 	if err == nil && r.move {
 		err = cmp.Or(h.checkNoQuota(r.from), c.checkNoLinksTo(ctx, t, r.from))
 	}
-	// A new lifetime changes no revision, and only a move from fsm.ProtectLevel on detects it when it is applied.
+	// A new lifetime changes no revision, and only a move from protocol.ProtectLevel on detects it when it is applied.
 	// This check therefore comes last.
 	return cmp.Or(err, nodehook.Open(h.node.Internals()).CheckNoLifetimes(r.from))
 }

@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -244,13 +244,13 @@ func repeated(n int, clause string) string {
 func TestATransactionIsAsLongAsACommandMayBe(t *testing.T) {
 	const remove, exists = `{"delete":"x"}`, `{"exists":"users"}`
 	for _, e := range []exchange{
-		transaction("operations at the limit", `{"then":`+repeated(fsm.MaxOperations, remove)+`}`).
-			wants(`{"revision":3,"else":false,"results":` + repeated(fsm.MaxOperations, "null") + `}`),
-		transaction("one operation too many", `{"then":`+repeated(fsm.MaxOperations+1, remove)+`}`).
+		transaction("operations at the limit", `{"then":`+repeated(protocol.MaxOperations, remove)+`}`).
+			wants(`{"revision":3,"else":false,"results":` + repeated(protocol.MaxOperations, "null") + `}`),
+		transaction("one operation too many", `{"then":`+repeated(protocol.MaxOperations+1, remove)+`}`).
 			rejected(413, "too_large", "", "more than 4096 operations"),
-		transaction("one too many in both branches", `{"then":`+repeated(2, remove)+`,"else":`+repeated(fsm.MaxOperations-1, remove)+`}`).
+		transaction("one too many in both branches", `{"then":`+repeated(2, remove)+`,"else":`+repeated(protocol.MaxOperations-1, remove)+`}`).
 			rejected(413, "too_large", "", "4097 operations"),
-		transaction("one condition too many", `{"if":`+repeated(fsm.MaxOperations+1, exists)+`}`).
+		transaction("one condition too many", `{"if":`+repeated(protocol.MaxOperations+1, exists)+`}`).
 			rejected(413, "too_large", "", "more than 4096 conditions"),
 		transaction("a value as deep as a tree", `{"then":[{"set":"","value":`+nested(tree.MaxDepth)+`}]}`).
 			wants(`{"revision":4,"else":false,"results":[null]}`),
@@ -274,14 +274,14 @@ func TestEveryOperationAndConditionHasAForm(t *testing.T) {
 			t.Errorf("%s: %s", name, answer)
 		}
 	}
-	for kind := fsm.OpSet; !strings.Contains(kind.String(), "("); kind++ {
-		if kind != fsm.OpQuota && kind != fsm.OpSettings { // administrators set them at /v1/quotas and /v1/settings
+	for kind := protocol.OpSet; !strings.Contains(kind.String(), "("); kind++ {
+		if kind != protocol.OpQuota && kind != protocol.OpSettings { // administrators set them at /v1/quotas and /v1/settings
 			check("then", kind.String())
 		}
 	}
-	for kind := fsm.CondExists; !strings.Contains(kind.String(), "("); kind++ {
+	for kind := protocol.CondExists; !strings.Contains(kind.String(), "("); kind++ {
 		// The first is named "matches" here, because "result" is its argument. Only a node sends the kinds from CondNoNewData on.
-		if kind != fsm.CondResult && kind < fsm.CondNoNewData {
+		if kind != protocol.CondResult && kind < protocol.CondNoNewData {
 			check("if", kind.String())
 		}
 	}

@@ -4,11 +4,12 @@ import (
 	"slices"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // CompareDeclarations is the order of a listing.
-func CompareDeclarations(a, b fsm.Declaration) int {
+func CompareDeclarations(a, b protocol.Declaration) int {
 	if a.Kind != b.Kind {
 		return tree.CompareKeys(a.Kind, b.Kind)
 	}
@@ -17,7 +18,7 @@ func CompareDeclarations(a, b fsm.Declaration) int {
 
 // DeclarationsFor selects from a backup's lifetimes the declarations of the given class, and the delete-when-empty
 // marks within them, wherever t has an item at the declared path.
-func DeclarationsFor(t *tree.Tree, lifetimes []fsm.Operation, class fsm.Class) (selected []fsm.Operation) {
+func DeclarationsFor(t *tree.Tree, lifetimes []protocol.Operation, class protocol.Class) (selected []protocol.Operation) {
 	copied := map[string]bool{}
 	for _, d := range (fsm.Backup{Lives: lifetimes}).Declarations() {
 		if _, exists := t.Get(d.Path); exists && d.Class == class {
@@ -25,7 +26,7 @@ func DeclarationsFor(t *tree.Tree, lifetimes []fsm.Operation, class fsm.Class) (
 		}
 	}
 	for _, o := range lifetimes {
-		if o.Kind != fsm.OpDeclare && o.Kind != fsm.OpDeleteWhenEmpty {
+		if o.Kind != protocol.OpDeclare && o.Kind != protocol.OpDeleteWhenEmpty {
 			continue
 		}
 		for n := range o.Path {

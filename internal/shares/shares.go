@@ -3,7 +3,7 @@
 package shares
 
 import (
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -79,7 +79,7 @@ type Shares struct {
 // Divide returns the shares of a budget of at least [MinBudget] bytes.
 func Divide(budget int64) Shares {
 	part := func(divisor, least, most int64) int64 { return min(max(budget/divisor, least), most) }
-	const command = fsm.MaxCommandBytes
+	const command = protocol.MaxCommandBytes
 	state := StateLimit(budget)
 	return Shares{
 		Process: min(processBytes, budget/2),
@@ -102,7 +102,7 @@ func Divide(budget int64) Shares {
 }
 
 // Entries returns the number of log entries of the largest size that fit in a share.
-func Entries(share int64) int { return int(share / fsm.MaxCommandBytes) }
+func Entries(share int64) int { return int(share / protocol.MaxCommandBytes) }
 
 // StateLimit returns [Shares].State alone. Members of different releases exchange their budgets and
 // not their limits, so all releases must compute the same result.

@@ -15,15 +15,15 @@ import (
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/writes/author"
 	"example.com/gstate/cluster/internal/writes/outbox"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // maxWaiting is the number of actions that may wait for a quorum.
 const maxWaiting = 256
 
 // NewAction returns an action with an ID of its own.
-func NewAction(name string, arguments map[string]string) fsm.Action {
-	return fsm.NewAction(rand.Uint64()|1, name, arguments)
+func NewAction(name string, arguments map[string]string) protocol.Action {
+	return protocol.NewAction(rand.Uint64()|1, name, arguments)
 }
 
 // Recorder adds actions to the trail after they have happened. It uses no session, so its commands neither
@@ -44,9 +44,9 @@ func NewRecorder(env component.Env, router outbox.Router, node string) *Recorder
 
 // Record adds an action to the trail. If a leader is known, it waits up to the election timeout for the record.
 // The attempts then continue in the background until the node closes. An action that cannot be recorded is logged.
-func (r *Recorder) Record(ctx context.Context, a fsm.Action) {
+func (r *Recorder) Record(ctx context.Context, a protocol.Action) {
 	name := cmp.Or(author.Of(ctx), r.node)
-	if r.env.Applied.Level() < fsm.MinLevel {
+	if r.env.Applied.Level() < protocol.MinLevel {
 		r.env.Log.Info(message, append(fields(name, a), "recorded", false)...)
 		return
 	}
@@ -73,8 +73,8 @@ func (r *Recorder) Record(ctx context.Context, a fsm.Action) {
 }
 
 // deliver sends an action until it is committed or ctx is done, and reports whether it was committed.
-func (r *Recorder) deliver(ctx context.Context, name string, a fsm.Action) (committed bool) {
-	commands := [][]byte{fsm.EncodeAction(fsm.KindAudit, name, a)}
+func (r *Recorder) deliver(ctx context.Context, name string, a protocol.Action) (committed bool) {
+	commands := [][]byte{protocol.EncodeAction(protocol.KindAudit, name, a)}
 	_ = r.env.Leaders.Retry(ctx, func(leader string) bool { // it fails only if ctx is done
 		result, err := r.router.Route(ctx, leader, commands)
 		if committed = err == nil; committed {
@@ -85,14 +85,14 @@ func (r *Recorder) deliver(ctx context.Context, name string, a fsm.Action) (comm
 	return committed
 }
 
-func (r *Recorder) logLost(name string, a fsm.Action, reason string) {
+func (r *Recorder) logLost(name string, a protocol.Action, reason string) {
 	r.env.Log.Warn(message, append(fields(name, a), "recorded", false, "reason", reason)...)
 }
 
 // message is that of every log line about an action.
 const message = "administrative action"
 
-func fields(name string, a fsm.Action) []any {
+func fields(name string, a protocol.Action) []any {
 	list := []any{"action", a.Name, "author", name}
 	for _, key := range slices.Sorted(maps.Keys(a.Arguments)) {
 		list = append(list, "arg_"+strings.Map(keyRune, key), a.Arguments[key])

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -67,10 +68,10 @@ func timeOf(stamp int64) time.Time { return time.UnixMicro(min(stamp, time.Now()
 
 // Observe counts the changes that lead from one published state to the next.
 func (m *Meter) Observe(before, after *fsm.State) {
-	if skips(before, after) || before.Level < fsm.DeclareLevel {
+	if skips(before, after) || before.Level < protocol.DeclareLevel {
 		m.restart(before, after)
 	}
-	if after.Level < fsm.DeclareLevel {
+	if after.Level < protocol.DeclareLevel {
 		return
 	}
 	b := batch{before: before, after: after}
@@ -96,7 +97,7 @@ func (m *Meter) restart(before, after *fsm.State) {
 	if m.since = timeOf(after.Time); len(after.Changes) > 0 {
 		m.since = timeOf(before.Time)
 	}
-	if m.puts = nil; after.Level >= fsm.DeclareLevel {
+	if m.puts = nil; after.Level >= protocol.DeclareLevel {
 		m.loaded = m.since.UnixMilli()
 	}
 	for _, q := range m.queues {

@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/testhook"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -20,7 +21,7 @@ type Internals struct{ parts testhook.Components }
 func Inside(node *cluster.Node) Internals { return Internals{testhook.ComponentsOf(node)} }
 
 // AwaitLevel waits for a feature level, as a write that needs it does.
-func (n Internals) AwaitLevel(ctx context.Context, level fsm.Level) error {
+func (n Internals) AwaitLevel(ctx context.Context, level protocol.Level) error {
 	return n.parts.Levels.Await(ctx, level)
 }
 
@@ -30,7 +31,7 @@ func (n Internals) Compared() bool { return n.parts.Applied.State().Compared }
 // Alter applies commands to this node's state only. Raft must be idle.
 func (n Internals) Alter(commands ...[]byte) {
 	state := n.parts.Machine.State()
-	n.parts.Machine.Apply(&raft.Log{Index: state.Index, Term: state.Term, Type: raft.LogCommand, Data: fsm.EncodeEntry(commands)})
+	n.parts.Machine.Apply(&raft.Log{Index: state.Index, Term: state.Term, Type: raft.LogCommand, Data: protocol.EncodeEntry(commands)})
 }
 
 // ReadByVerifyLeader reads with Raft's VerifyLeader, a common recipe that is not actually
@@ -77,7 +78,7 @@ func (n Internals) BeginAddMember(id, address string) {
 
 // Forward forwards a command to another node, whether or not that node is the leader.
 func (n Internals) Forward(ctx context.Context, to string, command []byte) error {
-	_, err := n.parts.Transport.Call(ctx, to, peer.KindForward, fsm.AppendList(nil, [][]byte{command}))
+	_, err := n.parts.Transport.Call(ctx, to, peer.KindForward, protocol.AppendList(nil, [][]byte{command}))
 	return err
 }
 
@@ -100,19 +101,19 @@ func (n Internals) LoseTransfer(ctx context.Context, winner string) {
 }
 
 // Route makes one attempt to propose an encoded command through leader.
-func (n Internals) Route(ctx context.Context, leader string, command []byte) (fsm.Answer, error) {
+func (n Internals) Route(ctx context.Context, leader string, command []byte) (protocol.Answer, error) {
 	result, err := n.parts.Router.Route(ctx, leader, [][]byte{command})
 	if err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	return result.Answers[0], nil
 }
 
 // Propose commits an encoded command on the leader at any feature level, and without admission.
-func (n Internals) Propose(ctx context.Context, command []byte) (fsm.Answer, error) {
+func (n Internals) Propose(ctx context.Context, command []byte) (protocol.Answer, error) {
 	result, err := n.parts.Levels.Propose(ctx, [][]byte{command})
 	if err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	return result.Answers[0], nil
 }

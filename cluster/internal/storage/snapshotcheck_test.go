@@ -15,6 +15,7 @@ import (
 
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -33,8 +34,8 @@ func snapshotDir(t *testing.T) (dir string, store raft.SnapshotStore) {
 	machine := fsm.New(nil)
 	_, peers := raft.NewInmemTransport("a") // encodes addresses
 	for _, index := range []uint64{28, 52} {
-		open := fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)
-		machine.Apply(&raft.Log{Index: index, Term: 2, Type: raft.LogCommand, Data: fsm.EncodeEntry([][]byte{open})})
+		open := protocol.AppendCommand(nil, protocol.KindOpenSession, protocol.Header{}, nil)
+		machine.Apply(&raft.Log{Index: index, Term: 2, Type: raft.LogCommand, Data: protocol.EncodeEntry([][]byte{open})})
 		sink, err := store.Create(raft.SnapshotVersionMax, index, 2, testMembers, 1, peers)
 		if err != nil {
 			t.Fatal(err)

@@ -10,34 +10,34 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testhook"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // OpenRelease is like cluster.Open, but simulates a release that supports feature levels up to known.
-// Below fsm.MinLevel, such a node only replicates and reports its level.
-func OpenRelease(ctx context.Context, cfg cluster.Config, known fsm.Level) (*cluster.Node, error) {
+// Below protocol.MinLevel, such a node only replicates and reports its level.
+func OpenRelease(ctx context.Context, cfg cluster.Config, known protocol.Level) (*cluster.Node, error) {
 	node, err := testhook.OpenRelease(ctx, cfg, known)
 	return node.(*cluster.Node), err
 }
 
 // RunUpgrade runs test on three nodes. Those named in earlier start with a release that
-// supports only fsm.MinLevel.
+// supports only protocol.MinLevel.
 func RunUpgrade(t *testing.T, earlier string, test func(t *testing.T, v *Virtual)) {
 	Run(t, 0, nil, func(t *testing.T, v *Virtual) {
-		v.startWith(earlier, fsm.MinLevel)
+		v.startWith(earlier, protocol.MinLevel)
 		test(t, v)
 	})
 }
 
 // StartAt starts three nodes of a release that supports the given feature level.
-func (v *Virtual) StartAt(level fsm.Level) {
+func (v *Virtual) StartAt(level protocol.Level) {
 	v.startWith("abc", level)
 	v.MustBeAt(uint64(level))
 }
 
 // startWith starts three nodes. Those named in earlier support feature levels up to known.
-func (v *Virtual) startWith(earlier string, known fsm.Level) {
-	v.Peers, v.Releases = peerList(3), map[string]fsm.Level{}
+func (v *Virtual) startWith(earlier string, known protocol.Level) {
+	v.Peers, v.Releases = peerList(3), map[string]protocol.Level{}
 	for _, id := range earlier {
 		v.Releases[string(id)] = known
 	}
@@ -77,7 +77,7 @@ func RunStored(t *testing.T, name string, tune func(*cluster.Config), test func(
 		}
 	}
 	Run(t, 0, stored, func(t *testing.T, v *Virtual) {
-		v.Peers, v.Releases = peerList(3), map[string]fsm.Level{}
+		v.Peers, v.Releases = peerList(3), map[string]protocol.Level{}
 		time.Sleep(time.Hour) // the archives were recorded in the first minutes of virtual time
 		test(t, v)
 	})

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/memnet"
 )
@@ -34,7 +34,7 @@ type Virtual struct {
 	// Tune, if not nil, modifies a node's configuration at each start.
 	Tune func(*cluster.Config)
 	// Releases holds the highest feature level of each node that simulates an older release.
-	Releases map[string]fsm.Level
+	Releases map[string]protocol.Level
 	// Logged sends the nodes' logs to the test's output.
 	Logged bool
 

@@ -18,13 +18,14 @@ import (
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
 
 var (
 	// OpenRelease is cluster.Open for a node that supports feature levels up to known.
-	OpenRelease func(ctx context.Context, config any, known fsm.Level) (node any, err error)
+	OpenRelease func(ctx context.Context, config any, known protocol.Level) (node any, err error)
 	// MeasureDiskBy replaces the measurement of free disk space in a *cluster.Config.
 	MeasureDiskBy func(config any, free func() uint64)
 	// StallBy makes the node of a *cluster.Config measure the duration of stall as its scheduling delay.

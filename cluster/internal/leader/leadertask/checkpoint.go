@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // Members compare their states through checkpoints (fsm/checkpoint.go). The leader
@@ -34,23 +34,23 @@ func (c *Checker) Run(ctx context.Context) {
 // makeCheckpoint proposes a checkpoint, unless the current state has already been compared.
 func (c *Checker) makeCheckpoint(ctx context.Context) {
 	state := c.Applied.State()
-	if state.Compared || state.Level < fsm.MinLevel {
+	if state.Compared || state.Level < protocol.MinLevel {
 		return
 	}
 	agreed := c.agreedCheckpoint(ctx, state.Checkpoint.Index)
-	_, _ = c.Propose(ctx, [][]byte{fsm.EncodeCheckpoint(agreed)}) // retried at the next interval
+	_, _ = c.Propose(ctx, [][]byte{protocol.EncodeCheckpoint(agreed)}) // retried at the next interval
 }
 
 // agreedCheckpoint polls the voters, and returns the checkpoint at index on which a quorum agrees,
 // or the zero Checkpoint.
-func (c *Checker) agreedCheckpoint(ctx context.Context, index uint64) fsm.Checkpoint {
+func (c *Checker) agreedCheckpoint(ctx context.Context, index uint64) protocol.Checkpoint {
 	if index == 0 {
-		return fsm.Checkpoint{}
+		return protocol.Checkpoint{}
 	}
 	voters := c.Members.Voters()
 	noted, err := peer.All(ctx, c.Peers, voters, c.fetchCheckpoint)
 	if err != nil {
-		return fsm.Checkpoint{}
+		return protocol.Checkpoint{}
 	}
 	agreed, differ := agreement(noted, index)
 	if differ && agreed.Index == 0 {
@@ -61,8 +61,8 @@ func (c *Checker) agreedCheckpoint(ctx context.Context, index uint64) fsm.Checkp
 
 // agreement returns the checkpoint at index that a majority of noted share, or the zero Checkpoint.
 // differ reports whether any two checkpoints at index differ.
-func agreement(noted []fsm.Checkpoint, index uint64) (agreed fsm.Checkpoint, differ bool) {
-	votes := make(map[fsm.Checkpoint]int)
+func agreement(noted []protocol.Checkpoint, index uint64) (agreed protocol.Checkpoint, differ bool) {
+	votes := make(map[protocol.Checkpoint]int)
 	for _, checkpoint := range noted {
 		if checkpoint.Index != index {
 			continue
@@ -75,18 +75,18 @@ func agreement(noted []fsm.Checkpoint, index uint64) (agreed fsm.Checkpoint, dif
 }
 
 // fetchCheckpoint returns a member's last checkpoint, or the zero Checkpoint if the RPC fails.
-func (c *Checker) fetchCheckpoint(ctx context.Context, id string) fsm.Checkpoint {
+func (c *Checker) fetchCheckpoint(ctx context.Context, id string) protocol.Checkpoint {
 	response, err := c.Peers.Call(ctx, id, peer.KindCheckpoint, nil)
 	if err != nil {
-		return fsm.Checkpoint{}
+		return protocol.Checkpoint{}
 	}
-	if checkpoint, err := fsm.DecodeCheckpoint(response); err == nil {
+	if checkpoint, err := protocol.DecodeCheckpoint(response); err == nil {
 		return checkpoint
 	}
-	return fsm.Checkpoint{}
+	return protocol.Checkpoint{}
 }
 
 // Serve responds with this node's last checkpoint.
 func (c *Checker) Serve(context.Context, string, []byte) ([]byte, error) {
-	return fsm.AppendCheckpoint(nil, c.Applied.State().Checkpoint), nil
+	return protocol.AppendCheckpoint(nil, c.Applied.State().Checkpoint), nil
 }

@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // Ticker proposes the ticks of the replicated clock, on which leases expire.
@@ -73,7 +74,7 @@ func (t *Ticker) tick(ctx context.Context, state fsm.State, last time.Time) time
 	if state.LeaseRuns() {
 		counted = min(counted, maxTickElapsed)
 	}
-	_, _ = t.Propose(ctx, [][]byte{fsm.EncodeTick(uint64(counted.Milliseconds()))})
+	_, _ = t.Propose(ctx, [][]byte{protocol.EncodeTick(uint64(counted.Milliseconds()))})
 	return last.Add(elapsed)
 }
 

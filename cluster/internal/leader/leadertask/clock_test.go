@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/leader/leadertask"
 	"example.com/gstate/cluster/internal/shared/peertest"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -30,10 +30,10 @@ func TestTicksCountOnlyTheTimeOfAWorkingLeader(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := peertest.New(t, "a")
-			n.Write(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"x"}, Value: tree.IntValue(1)}, fsm.Operation{Kind: fsm.OpExpire, Value: tree.IntValue(c.ttl)})
+			n.Write(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"x"}, Value: tree.IntValue(1)}, protocol.Operation{Kind: protocol.OpExpire, Value: tree.IntValue(c.ttl)})
 			var ticks []uint64
 			n.Tasks.Go((&leadertask.Ticker{Env: n.Env, Propose: func(ctx context.Context, commands [][]byte) (propose.Result, error) {
-				command, _ := fsm.DecodeCommand(commands[0])
+				command, _ := protocol.DecodeCommand(commands[0])
 				if ticks = append(ticks, command.Elapsed); len(ticks) == 3 {
 					time.Sleep(c.stall)
 				}
@@ -54,15 +54,15 @@ func TestManyNewLeasesGetAnEarlyTick(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New(t, "a")
 		n.Elect("a")
-		if _, err := n.Propose(t.Context(), [][]byte{fsm.EncodeRaise(fsm.KnownLevel)}); err != nil {
+		if _, err := n.Propose(t.Context(), [][]byte{protocol.EncodeRaise(protocol.KnownLevel)}); err != nil {
 			t.Fatal(err)
 		}
 		for i := range 300 {
-			n.Write(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{strconv.Itoa(i)}, Value: tree.IntValue(1)}, fsm.Operation{Kind: fsm.OpExpire, Value: tree.IntValue(500)})
+			n.Write(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{strconv.Itoa(i)}, Value: tree.IntValue(1)}, protocol.Operation{Kind: protocol.OpExpire, Value: tree.IntValue(500)})
 		}
 		var ticks []uint64
 		n.Tasks.Go((&leadertask.Ticker{Env: n.Env, Propose: func(ctx context.Context, commands [][]byte) (propose.Result, error) {
-			command, _ := fsm.DecodeCommand(commands[0])
+			command, _ := protocol.DecodeCommand(commands[0])
 			ticks = append(ticks, command.Elapsed)
 			return n.Propose(ctx, commands)
 		}}).Run)

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/ctxutil"
 )
 
@@ -23,20 +23,20 @@ import (
 // (fsm/level.go). The leader polls the members and then raises the level,
 // irreversibly.
 //
-// Below fsm.MinLevel the cluster accepts no write, so it could not be drained or repaired. Only a
+// Below protocol.MinLevel the cluster accepts no write, so it could not be drained or repaired. Only a
 // reachable member with an older release may therefore hold back the raise to that level. An absent
-// member that turns out to be too old stops with fsm.LevelError, and continues once it is upgraded.
+// member that turns out to be too old stops with protocol.LevelError, and continues once it is upgraded.
 //
-// A new cluster is not in an upgrade, so a quorum raises it beyond fsm.MinLevel too.
+// A new cluster is not in an upgrade, so a quorum raises it beyond protocol.MinLevel too.
 
 // Raiser polls the members' levels, raises the cluster's, and lets writes wait for it.
 type Raiser struct {
 	component.Env
 	// Known is the highest level that this node supports.
-	Known fsm.Level
+	Known protocol.Level
 	// Mirrors, if not nil, returns the highest level that all of this node's mirrors support.
-	Mirrors func() fsm.Level
-	// Check, if not nil, returns a reason not to go beyond fsm.MinLevel although all members support a higher level.
+	Mirrors func() protocol.Level
+	// Check, if not nil, returns a reason not to go beyond protocol.MinLevel although all members support a higher level.
 	Check   func(context.Context) error
 	Propose propose.Func
 	// CatchUp performs a linearizable read.
@@ -50,7 +50,7 @@ type Raiser struct {
 }
 
 // NewRaiser returns a raiser for a node that supports levels up to known.
-func NewRaiser(env component.Env, known fsm.Level) *Raiser {
+func NewRaiser(env component.Env, known protocol.Level) *Raiser {
 	return &Raiser{Env: env, Known: known, decided: make(chan struct{})}
 }
 
@@ -80,7 +80,7 @@ func (r *Raiser) Run(ctx context.Context) {
 	})
 }
 
-// AdmitProposal reports whether this node may propose the commands of a session, which it may from fsm.MinLevel on.
+// AdmitProposal reports whether this node may propose the commands of a session, which it may from protocol.MinLevel on.
 // Below that level, it waits until this node, as the leader, has raised the level or found that it must not. It
 // stops waiting if this node is not known to lead, or ctx is done.
 func (r *Raiser) AdmitProposal(ctx context.Context) bool {
@@ -111,22 +111,22 @@ func (r *Raiser) raiseLevel(ctx context.Context) (decided bool, _ error) {
 	for _, member := range reachable {
 		supported = min(supported, member.Level)
 	}
-	if supported < fsm.MinLevel {
+	if supported < protocol.MinLevel {
 		return true, nil
 	}
 	level, held := supported, error(nil)
 	if len(reachable) < len(members) && !r.isNew() {
-		level = fsm.MinLevel
-	} else if level > max(current, fsm.MinLevel) {
+		level = protocol.MinLevel
+	} else if level > max(current, protocol.MinLevel) {
 		held = r.check(ctx)
 	}
 	if held != nil {
-		level = fsm.MinLevel
+		level = protocol.MinLevel
 	}
 	if level <= current {
 		return true, held
 	}
-	_, err = r.Propose(ctx, [][]byte{fsm.EncodeRaise(level)})
+	_, err = r.Propose(ctx, [][]byte{protocol.EncodeRaise(level)})
 	if err != nil {
 		return false, nil
 	}
@@ -152,7 +152,7 @@ var errUnreachable = errors.New("is unreachable")
 
 // checkLevelSupport returns an error if any member may not support level. A member with an older release
 // takes precedence over an unreachable one.
-func checkLevelSupport(members []releases.Response, level fsm.Level) error {
+func checkLevelSupport(members []releases.Response, level protocol.Level) error {
 	var unreachable error
 	for _, member := range members {
 		if member.Err != nil {

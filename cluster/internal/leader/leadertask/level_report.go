@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/membership/releases"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/ctxutil"
 )
 
@@ -19,9 +19,9 @@ const reportInterval = 2 * time.Second
 func (r *Raiser) Report(ctx context.Context) { r.reportBelow(ctx, r.Known) }
 
 // ReportTooOld is like Report, but returns once the cluster accepts writes. A mirror runs it.
-func (r *Raiser) ReportTooOld(ctx context.Context) { r.reportBelow(ctx, fsm.MinLevel) }
+func (r *Raiser) ReportTooOld(ctx context.Context) { r.reportBelow(ctx, protocol.MinLevel) }
 
-func (r *Raiser) reportBelow(ctx context.Context, level fsm.Level) {
+func (r *Raiser) reportBelow(ctx context.Context, level protocol.Level) {
 	for ctxutil.Sleep(ctx, reportInterval) && r.Applied.Level() < level {
 		reason := ""
 		if r.knowsLevel() {
@@ -68,15 +68,15 @@ func (r *Raiser) describeHolders(members []releases.Response) string {
 	return strings.Join(reasons, "; ")
 }
 
-// describeTooOld names the members that keep the cluster below fsm.MinLevel, and says what to do. It returns "" if there are none.
+// describeTooOld names the members that keep the cluster below protocol.MinLevel, and says what to do. It returns "" if there are none.
 // A leader of an earlier release is among them even if it supports that level, because it waits for more than a quorum.
-func describeTooOld(members []releases.Response, leader string, known fsm.Level) string {
+func describeTooOld(members []releases.Response, leader string, known protocol.Level) string {
 	var reasons []string
 	olderLeader := ""
 	for _, member := range members {
 		switch {
 		case member.Err != nil:
-		case member.Level < fsm.MinLevel:
+		case member.Level < protocol.MinLevel:
 			reasons = append(reasons, olderRelease(member.ID).Error())
 		case member.ID == leader && member.Level < known:
 			olderLeader = "leader " + leader + " runs an older release, which keeps the level while a member is down or the state " +

@@ -5,20 +5,20 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/internal/membership/releases"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 func TestReportNamesWhoKeepsTheClusterBelowMinLevel(t *testing.T) {
-	const known = fsm.KnownLevel
+	const known = protocol.KnownLevel
 	for _, c := range []struct {
-		leader, follower fsm.Level
+		leader, follower protocol.Level
 		want             string
 	}{
 		{known, known, ""},
-		{known, fsm.MinLevel, ""},
-		{fsm.MinLevel, known, "leader a runs an older release"},
-		{fsm.MinLevel, fsm.MinLevel - 1, "member b runs an older release"},
-		{fsm.MinLevel - 1, known, "member a runs an older release"},
+		{known, protocol.MinLevel, ""},
+		{protocol.MinLevel, known, "leader a runs an older release"},
+		{protocol.MinLevel, protocol.MinLevel - 1, "member b runs an older release"},
+		{protocol.MinLevel - 1, known, "member a runs an older release"},
 	} {
 		members := []releases.Response{{ID: "a", Level: c.leader}, {ID: "b", Level: c.follower}, {ID: "c", Err: errUnreachable}}
 		got := describeTooOld(members, "a", known)

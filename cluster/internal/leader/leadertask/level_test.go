@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/shared/peertest"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 func TestLevelRisesToWhatEveryMemberSupports(t *testing.T) {
@@ -21,7 +21,7 @@ func TestLevelRisesToWhatEveryMemberSupports(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		levels     map[string]uint64
-		from, want fsm.Level
+		from, want protocol.Level
 		// refused makes Raiser.Check fail.
 		refused bool
 		// wait is how long a write that needs level 9 waits, and err its error.
@@ -65,7 +65,7 @@ func TestLevelRisesToWhatEveryMemberSupports(t *testing.T) {
 			}
 			n.Elect("a")
 			if c.from > 0 {
-				if _, err := n.Propose(t.Context(), [][]byte{fsm.EncodeRaise(c.from)}); err != nil {
+				if _, err := n.Propose(t.Context(), [][]byte{protocol.EncodeRaise(c.from)}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -73,7 +73,7 @@ func TestLevelRisesToWhatEveryMemberSupports(t *testing.T) {
 			if n.Tasks.Go(r.Run); c.from > 0 {
 				synctest.Wait()
 			}
-			if r.AdmitProposal(t.Context()) != (c.want >= fsm.MinLevel) || n.Applied.State().Level != c.want {
+			if r.AdmitProposal(t.Context()) != (c.want >= protocol.MinLevel) || n.Applied.State().Level != c.want {
 				t.Errorf("%s: the first write sees level %d, want %d", c.name, n.Applied.State().Level, c.want)
 			}
 			_ = n.Applied.AwaitIndex(t.Context(), n.Applied.State().Index) // the node has caught up

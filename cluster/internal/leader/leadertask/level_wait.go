@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // A node that has just started, or is cut off, may have a lower level than its cluster. A call
@@ -15,8 +16,8 @@ import (
 
 var errUnconfirmed = fmt.Errorf("%w: timed out waiting for a leader to confirm the cluster's feature level", errs.ErrNoLeader)
 
-// Writable reports whether this node has applied a raise to fsm.MinLevel or above. It does not block.
-func (r *Raiser) Writable() bool { return r.Applied.Level() >= fsm.MinLevel }
+// Writable reports whether this node has applied a raise to protocol.MinLevel or above. It does not block.
+func (r *Raiser) Writable() bool { return r.Applied.Level() >= protocol.MinLevel }
 
 // AwaitWritable waits until Writable is true, ctx is done, or the node stops. The error matches ErrNotReady
 // if this node cannot store entries, or Report has found a member that is too old. Any other delay is that of an outage.
@@ -24,7 +25,7 @@ func (r *Raiser) AwaitWritable(ctx context.Context) error {
 	if r.Writable() {
 		return nil
 	}
-	_, err := r.Applied.Await(ctx, func(s fsm.State) bool { return s.Level >= fsm.MinLevel })
+	_, err := r.Applied.Await(ctx, func(s fsm.State) bool { return s.Level >= protocol.MinLevel })
 	if err == nil || errors.Is(err, errs.ErrClosed) {
 		return err
 	}
@@ -48,18 +49,18 @@ func (r *Raiser) AwaitWritable(ctx context.Context) error {
 // Err returns why this node is not ready although it has caught up, or nil if Writable is true. It does not block.
 func (r *Raiser) Err() error {
 	level := r.Applied.Level()
-	if level >= fsm.MinLevel {
+	if level >= protocol.MinLevel {
 		return nil
 	}
 	reason := cmp.Or(r.HeldBack(), "waiting for the leader to raise it")
-	return fmt.Errorf("%w: the cluster is at feature level %d, and this release needs level %d: %s", errs.ErrNotReady, level, fsm.MinLevel, reason)
+	return fmt.Errorf("%w: the cluster is at feature level %d, and this release needs level %d: %s", errs.ErrNotReady, level, protocol.MinLevel, reason)
 }
 
-// Await waits for a leader, and then until the cluster has fsm.MinLevel and the level that a write needs, each for up to Config.LeaderWait.
-// Below fsm.MinLevel it fails as AwaitWritable does. From there on, it fails with ErrLevel immediately if a member does
+// Await waits for a leader, and then until the cluster has protocol.MinLevel and the level that a write needs, each for up to Config.LeaderWait.
+// Below protocol.MinLevel it fails as AwaitWritable does. From there on, it fails with ErrLevel immediately if a member does
 // not support the level or Raiser.Check fails, and at the end of the wait if an unreachable member holds the level back.
-func (r *Raiser) Await(ctx context.Context, level fsm.Level) error {
-	if r.Applied.Level() >= max(level, fsm.MinLevel) {
+func (r *Raiser) Await(ctx context.Context, level protocol.Level) error {
+	if r.Applied.Level() >= max(level, protocol.MinLevel) {
 		return nil
 	}
 	err := r.awaitLeader(ctx)
@@ -93,7 +94,7 @@ func (r *Raiser) awaitLeader(ctx context.Context) error {
 func (r *Raiser) knowsLevel() bool { return !r.Applied.IsBehind() && r.Leaders.HasLeader() }
 
 // confirm catches up with the leader, and reports whether the cluster has reached level.
-func (r *Raiser) confirm(ctx context.Context, level fsm.Level) (reached bool, _ error) {
+func (r *Raiser) confirm(ctx context.Context, level protocol.Level) (reached bool, _ error) {
 	err := r.CatchUp(ctx)
 	if r.Applied.Level() >= level {
 		return true, nil
@@ -104,7 +105,7 @@ func (r *Raiser) confirm(ctx context.Context, level fsm.Level) (reached bool, _ 
 }
 
 // awaitRaise waits for the leader to raise the level, unless the leader is known not to.
-func (r *Raiser) awaitRaise(ctx context.Context, level fsm.Level) error {
+func (r *Raiser) awaitRaise(ctx context.Context, level protocol.Level) error {
 	members, err := r.pollLevels(ctx)
 	if err != nil {
 		return err

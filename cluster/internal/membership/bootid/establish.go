@@ -18,7 +18,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/storage"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/ctxutil"
 )
 
@@ -129,10 +129,10 @@ const (
 	maxEntryBytes = 64
 )
 
-var commandPrefix = fsm.EncodeRaise(0)
+var commandPrefix = protocol.EncodeRaise(0)
 
 func (e entry) encode() []byte {
-	return fsm.EncodeEntry([][]byte{slices.Concat(commandPrefix, []byte{e.step}, []byte(e.identity))})
+	return protocol.EncodeEntry([][]byte{slices.Concat(commandPrefix, []byte{e.step}, []byte(e.identity))})
 }
 
 // decode returns the content of an identity entry, or zero for any other entry.
@@ -140,7 +140,7 @@ func decode(log *raft.Log) entry {
 	if log.Type != raft.LogCommand || len(log.Data) > maxEntryBytes || !bytes.Contains(log.Data, commandPrefix) {
 		return entry{}
 	}
-	if commands, _ := fsm.DecodeEntry(log.Data); len(commands) == 1 {
+	if commands, _ := protocol.DecodeEntry(log.Data); len(commands) == 1 {
 		if rest, ok := bytes.CutPrefix(commands[0], commandPrefix); ok && len(rest) > 1 {
 			return entry{rest[0], string(rest[1:])}
 		}

@@ -19,6 +19,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/histogram"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/transport"
 )
@@ -30,7 +31,7 @@ type FollowerOptions struct {
 	// Addresses returns the configured addresses of members.
 	Addresses func(ctx context.Context) ([]string, error)
 	Machine   *fsm.Machine
-	Known     fsm.Level
+	Known     protocol.Level
 	// Zone is the mirror's zone, or empty. Zones gets those of the members.
 	Zone  string
 	Zones *zones.Table

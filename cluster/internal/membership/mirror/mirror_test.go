@@ -25,6 +25,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -54,32 +55,32 @@ func newMember(t *testing.T, sharedBytes int) *member {
 			return frozen, m.machine.State(), err
 		},
 	})
-	m.commit(fsm.EncodeRaise(fsm.KnownLevel))
-	m.session = m.commit(fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)).Detail
+	m.commit(protocol.EncodeRaise(protocol.KnownLevel))
+	m.session = m.commit(protocol.AppendCommand(nil, protocol.KindOpenSession, protocol.Header{}, nil)).Detail
 	return m
 }
 
 // commit applies a command, after an entry that Raft keeps to itself.
-func (m *member) commit(command []byte) fsm.Answer {
+func (m *member) commit(command []byte) protocol.Answer {
 	index := m.machine.State().Index + 2
-	entry := &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: fsm.EncodeEntry([][]byte{command})}
+	entry := &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: protocol.EncodeEntry([][]byte{command})}
 	_ = m.logs.StoreLogs([]*raft.Log{{Index: index - 1, Term: 1, Type: raft.LogNoop}, entry})
 	m.Feed.Committed([]*raft.Log{entry})
 	return m.machine.Apply(entry).(fsm.Applied).Answers[0]
 }
 
-func (m *member) command(o fsm.Operation) []byte {
-	body, err := fsm.EncodeBody(fsm.Transaction{Operations: []fsm.Operation{o}})
+func (m *member) command(o protocol.Operation) []byte {
+	body, err := protocol.EncodeBody(protocol.Transaction{Operations: []protocol.Operation{o}})
 	if err != nil {
 		m.t.Fatal(err)
 	}
 	m.sequence++
-	return fsm.AppendCommand(nil, fsm.KindApply, fsm.Header{Session: m.session, Sequence: m.sequence, Floor: m.sequence}, body)
+	return protocol.AppendCommand(nil, protocol.KindApply, protocol.Header{Session: m.session, Sequence: m.sequence, Floor: m.sequence}, body)
 }
 
 func (m *member) write(bytes int) {
 	text := strings.Repeat(string(rune('a'+m.sequence%26)), bytes)
-	m.commit(m.command(fsm.Operation{Kind: fsm.OpPut, Path: tree.Path{"x"}, Value: tree.StringValue(text)}))
+	m.commit(m.command(protocol.Operation{Kind: protocol.OpPut, Path: tree.Path{"x"}, Value: tree.StringValue(text)}))
 }
 
 // subscribe connects a mirror that reads nothing until the returned function is called.
@@ -232,10 +233,10 @@ func TestMirrorStopsIfItsDigestDiffers(t *testing.T) {
 		f, start := m.subscribe()
 		start()
 		m.expectEqual(f)
-		m.commit(fsm.EncodeCheckpoint(fsm.Checkpoint{}))
+		m.commit(protocol.EncodeCheckpoint(protocol.Checkpoint{}))
 		other := m.machine.State().Checkpoint
 		other.Digest[0]++
-		m.Feed.Committed([]*raft.Log{{Index: other.Index + 1, Type: raft.LogCommand, Data: fsm.EncodeEntry([][]byte{fsm.EncodeCheckpoint(other)})}})
+		m.Feed.Committed([]*raft.Log{{Index: other.Index + 1, Type: raft.LogCommand, Data: protocol.EncodeEntry([][]byte{protocol.EncodeCheckpoint(other)})}})
 		if time.Sleep(time.Second); !errors.Is(f.Machine.State().Err, fsm.ErrDiverged) {
 			t.Errorf("the mirror keeps running: %v", f.Machine.State().Err)
 		}
@@ -265,9 +266,9 @@ func TestRelayPassesOnlyHarmlessRequests(t *testing.T) {
 	if want := []transport.Kind{peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindMirrors, peer.KindLoad, peer.KindTurn, peer.KindEndTurn, peer.KindOwnWorkers, peer.KindScheduling}; !slices.Equal(passed, want) {
 		t.Errorf("passed %v, want %v", passed, want)
 	}
-	for want, operation := range map[error]fsm.Operation{
-		ErrMembership: {Kind: fsm.OpSettings, Value: fsm.Settings{Voters: 5}.Value()},
-		nil:           {Kind: fsm.OpPut, Path: tree.Path{"voters"}},
+	for want, operation := range map[error]protocol.Operation{
+		ErrMembership: {Kind: protocol.OpSettings, Value: protocol.Settings{Voters: 5}.Value()},
+		nil:           {Kind: protocol.OpPut, Path: tree.Path{"voters"}},
 	} {
 		if err := checkCommand(m.command(operation)); err != want {
 			t.Errorf("%v: %v", operation.Kind, err)

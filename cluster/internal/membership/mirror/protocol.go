@@ -22,7 +22,7 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/cluster/internal/shared/peer"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -113,14 +113,14 @@ type Member struct {
 // subscription describes a mirror and the state that it has. Index is 0 for a new mirror.
 type subscription struct {
 	// Reload asks for a snapshot instead of the entries after Index.
-	Reload     bool      `json:"reload,omitempty"`
-	ClusterID  string    `json:"cluster_id"`
-	Index      uint64    `json:"index"`
-	Term       uint64    `json:"term"`
-	Revision   uint64    `json:"revision"`
-	KnownLevel fsm.Level `json:"known_level"`
-	Version    string    `json:"version"`
-	Zone       string    `json:"zone,omitempty"`
+	Reload     bool           `json:"reload,omitempty"`
+	ClusterID  string         `json:"cluster_id"`
+	Index      uint64         `json:"index"`
+	Term       uint64         `json:"term"`
+	Revision   uint64         `json:"revision"`
+	KnownLevel protocol.Level `json:"known_level"`
+	Version    string         `json:"version"`
+	Zone       string         `json:"zone,omitempty"`
 	// Time is fsm.State.Time, and Checksum is the checksumOf the entry at Index. Each is 0 if unknown, as
 	// with a mirror of release ee5953f2.
 	Time     int64  `json:"time,omitempty"`

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"example.com/gstate/cluster/internal/shared/peer"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -63,7 +63,7 @@ func checkCommand(encoded []byte) error {
 	if !bytes.Contains(encoded, []byte("voters")) && !bytes.Contains(encoded, []byte("leader_zones")) {
 		return nil
 	}
-	if command, err := fsm.DecodeCommand(encoded); err == nil && (command.SetsVoters() || command.SetsLeaderZones()) {
+	if command, err := protocol.DecodeCommand(encoded); err == nil && (command.SetsVoters() || command.SetsLeaderZones()) {
 		return ErrMembership
 	}
 	return nil

@@ -11,20 +11,20 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // Report is cluster.MirrorReport.
 type Report struct {
-	ID         string        `json:"id"`
-	Member     string        `json:"member"`
-	Address    string        `json:"address"`
-	Version    string        `json:"version"`
-	KnownLevel fsm.Level     `json:"known_level"`
-	Revision   uint64        `json:"revision"`
-	Behind     uint64        `json:"behind"`
-	Delay      time.Duration `json:"delay_ns"`
-	Zone       string        `json:"zone,omitempty"`
+	ID         string         `json:"id"`
+	Member     string         `json:"member"`
+	Address    string         `json:"address"`
+	Version    string         `json:"version"`
+	KnownLevel protocol.Level `json:"known_level"`
+	Revision   uint64         `json:"revision"`
+	Behind     uint64         `json:"behind"`
+	Delay      time.Duration  `json:"delay_ns"`
+	Zone       string         `json:"zone,omitempty"`
 }
 
 // maxVersionBytes bounds the text that a mirror can put into a report.
@@ -48,7 +48,7 @@ type subscriber struct {
 func (r *registry) add(report Report) *subscriber {
 	report.ID = strings.ToValidUTF8(report.ID, "?")
 	report.Version = strings.ToValidUTF8(report.Version[:min(len(report.Version), maxVersionBytes)], "?")
-	if fsm.CheckZone(report.Zone) != nil {
+	if protocol.CheckZone(report.Zone) != nil {
 		report.Zone = "" // it is only displayed, so the mirror is still served
 	}
 	s := &subscriber{report: report, heard: time.Now()}
@@ -116,8 +116,8 @@ func (s *Server) ServeReports(context.Context, string, []byte) ([]byte, error) {
 }
 
 // KnownLevel returns the highest feature level that all connected mirrors support.
-func (s *Server) KnownLevel() fsm.Level {
-	level := fsm.Level(math.MaxUint64)
+func (s *Server) KnownLevel() protocol.Level {
+	level := protocol.Level(math.MaxUint64)
 	for _, report := range s.Reports() {
 		level = min(level, report.KnownLevel)
 	}

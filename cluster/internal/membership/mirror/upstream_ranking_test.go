@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 var zonedMembers = []Member{{ID: "a", Zone: "east"}, {ID: "b"}, {ID: "c", Zone: "west"}, {ID: "d", Zone: "west"}}
@@ -62,7 +62,7 @@ func TestAvoidanceDoublesAndResets(t *testing.T) {
 
 func TestInvalidZoneIsNotReported(t *testing.T) {
 	m := newMember(t, 0)
-	for zone, want := range map[string]string{"west": "west", "none": "", "a\nb": "", strings.Repeat("a", fsm.MaxZoneBytes+1): ""} {
+	for zone, want := range map[string]string{"west": "west", "none": "", "a\nb": "", strings.Repeat("a", protocol.MaxZoneBytes+1): ""} {
 		if got := m.registry.add(Report{Zone: zone}).report.Zone; got != want {
 			t.Errorf("%q is reported as %q", zone, got)
 		}
@@ -71,8 +71,8 @@ func TestInvalidZoneIsNotReported(t *testing.T) {
 
 func TestRelayRejectsLeaderZones(t *testing.T) {
 	m := newMember(t, 0)
-	for _, list := range []string{"west", fsm.NoLeaderZones} {
-		if err := checkCommand(m.command(fsm.Operation{Kind: fsm.OpSettings, Value: fsm.Settings{LeaderZones: list}.Value()})); err != ErrMembership {
+	for _, list := range []string{"west", protocol.NoLeaderZones} {
+		if err := checkCommand(m.command(protocol.Operation{Kind: protocol.OpSettings, Value: protocol.Settings{LeaderZones: list}.Value()})); err != ErrMembership {
 			t.Errorf("%s: %v", list, err)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/progress"
 	"example.com/gstate/cluster/internal/shared/scheduling"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -275,9 +276,9 @@ func (r *receiver) checkEntry(entry *raft.Log) error {
 		return nil
 	}
 	var growth stateSize
-	commands, _ := fsm.DecodeEntry(entry.Data) // the state machine reports a corrupt entry
+	commands, _ := protocol.DecodeEntry(entry.Data) // the state machine reports a corrupt entry
 	for _, command := range commands {
-		if g := fsm.CommandGrowth(command); len(command) > 0 && fsm.Kind(command[0]) == fsm.KindStage {
+		if g := protocol.CommandGrowth(command); len(command) > 0 && protocol.Kind(command[0]) == protocol.KindStage {
 			growth.Staged += int64(g.Values)
 		} else {
 			growth.Memory += int64(g.Values) + int64(g.Lifetimes)

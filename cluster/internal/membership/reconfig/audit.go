@@ -6,7 +6,7 @@ import (
 
 	"example.com/gstate/cluster/internal/audit"
 	"example.com/gstate/cluster/internal/writes/author"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // The authors of the changes that no caller has asked for.
@@ -17,7 +17,7 @@ const (
 )
 
 var auditedActions = map[changeAction]string{
-	Add: fsm.ActionMemberAdd, Move: fsm.ActionMemberMove, Promote: fsm.ActionMemberPromote, Demote: fsm.ActionMemberDemote, Remove: fsm.ActionMemberRemove,
+	Add: protocol.ActionMemberAdd, Move: protocol.ActionMemberMove, Promote: protocol.ActionMemberPromote, Demote: protocol.ActionMemberDemote, Remove: protocol.ActionMemberRemove,
 }
 
 // announceShare is the part of the election timeout for which a step waits for its announcement. The wait is
@@ -27,19 +27,19 @@ const announceShare = 20
 // announce puts the action of a change into the log before the next step, so that the step's own entry adds the
 // record to the audit trail. It returns false if the step may overtake the announcement. The caller must then
 // record the action afterwards, and the action's ID prevents a second record.
-func (m *Manager) announce(ctx context.Context, c Change, a fsm.Action) bool {
-	if m.Applied.Level() < fsm.MinLevel {
+func (m *Manager) announce(ctx context.Context, c Change, a protocol.Action) bool {
+	if m.Applied.Level() < protocol.MinLevel {
 		return true
 	}
 	// A caller that gives up must not get the step without its announcement.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), m.ElectionTimeout/announceShare)
 	defer cancel()
-	_, err := m.Proposer.Propose(ctx, [][]byte{fsm.EncodeAction(fsm.KindAnnounce, author.Clean(c.author()), a)})
+	_, err := m.Proposer.Propose(ctx, [][]byte{protocol.EncodeAction(protocol.KindAnnounce, author.Clean(c.author()), a)})
 	return err == nil
 }
 
 // auditAction describes a change of the configuration for the audit trail.
-func (c Change) auditAction() fsm.Action {
+func (c Change) auditAction() protocol.Action {
 	arguments := map[string]string{"member": c.Member}
 	if c.Address != "" {
 		arguments["address"] = c.Address
@@ -58,5 +58,5 @@ func (m *Manager) recordTransfer(ctx context.Context, name, from, to, reason str
 	if reason != "" {
 		arguments["reason"] = reason
 	}
-	m.Record(author.With(ctx, name), audit.NewAction(fsm.ActionLeaderTransfer, arguments))
+	m.Record(author.With(ctx, name), audit.NewAction(protocol.ActionLeaderTransfer, arguments))
 }

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // ManualLeaderTime is how long a preference for other zones leaves a leader that an operator has chosen.
@@ -25,7 +25,7 @@ const forgetSetbacks = 10 * time.Minute
 const trialTime, leastDecline, declineGrowth, mostDecline = 2 * time.Minute, time.Minute, 5, time.Hour
 
 // unranked is the rank of a zone that the setting does not list.
-const unranked = fsm.MaxLeaderZones
+const unranked = protocol.MaxLeaderZones
 
 // leaderZones is the result of fsm.State.LeaderZones.
 type leaderZones struct {

@@ -22,7 +22,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/writes/author"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
@@ -80,7 +80,7 @@ type Options struct {
 	// ExpectElection is raftnet.Transport.ExpectElection.
 	ExpectElection func(d time.Duration, candidate bool, needed func(context.Context) time.Duration) error
 	// Record is audit.Recorder.Record.
-	Record func(context.Context, fsm.Action)
+	Record func(context.Context, protocol.Action)
 	// WantedVoters returns the number of voters that the autopilot maintains.
 	WantedVoters func() int
 	Nonvoter     bool

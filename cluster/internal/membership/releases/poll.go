@@ -8,13 +8,13 @@ import (
 	"context"
 
 	"example.com/gstate/cluster/internal/shared/peer"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // Response is the highest feature level that a member and its mirrors support, or the error from polling the member.
 type Response struct {
 	ID    string
-	Level fsm.Level
+	Level protocol.Level
 	Err   error
 }
 

@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -84,7 +84,7 @@ func (x *Exchanger) receive(from string, body []byte) error {
 		return fmt.Errorf("%w: report of zones: %w", tree.ErrCorrupt, err)
 	}
 	maps.DeleteFunc(r.Zones, func(id, zone string) bool {
-		return !x.env.Members.Has(id) || zone != "" && fsm.CheckZone(zone) != nil
+		return !x.env.Members.Has(id) || zone != "" && protocol.CheckZone(zone) != nil
 	})
 	x.table.learn(from, r)
 	return nil

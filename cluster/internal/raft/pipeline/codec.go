@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -26,7 +26,7 @@ const (
 	// messageEntries limits the number of entries in a message.
 	messageEntries = 1024
 	// maxBodyBytes fits a message of one entry with the largest command.
-	maxBodyBytes = fsm.MaxCommandBytes + MessageBytes
+	maxBodyBytes = protocol.MaxCommandBytes + MessageBytes
 
 	frameHeaderBytes   = 4 + 4
 	messageHeaderBytes = 1 + 4*8

@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 func TestRaftCatchesUpWithAReplay(t *testing.T) {
@@ -22,7 +23,7 @@ func TestRaftCatchesUpWithAReplay(t *testing.T) {
 	defer stores.Close()
 	var entries []*raft.Log
 	for i := range uint64(100) {
-		entries = append(entries, &raft.Log{Index: i + 1, Term: 1, Data: fsm.EncodeEntry(nil)})
+		entries = append(entries, &raft.Log{Index: i + 1, Term: 1, Data: protocol.EncodeEntry(nil)})
 	}
 	if err := stores.Logs().StoreLogs(entries); err != nil {
 		t.Fatal(err)

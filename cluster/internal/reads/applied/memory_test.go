@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/cluster/internal/reads/appliedtest"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -22,24 +23,24 @@ func numbers(n int) tree.Value {
 
 // TestChangesOfASmallCommandAreLimited shifts an array repeatedly. Each shift overwrites what the last one wrote.
 func TestChangesOfASmallCommandAreLimited(t *testing.T) {
-	shift := fsm.Operation{Kind: fsm.OpRemoveAt, Path: tree.Path{"list"}, Value: tree.IntValue(0)}
-	reject := fsm.Operation{Kind: fsm.OpRemove, Path: tree.Path{"missing"}}
+	shift := protocol.Operation{Kind: protocol.OpRemoveAt, Path: tree.Path{"list"}, Value: tree.IntValue(0)}
+	reject := protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"missing"}}
 	for name, test := range map[string]struct {
-		operations []fsm.Operation
+		operations []protocol.Operation
 		changes    int
 	}{
-		"within the limit": {slices.Repeat([]fsm.Operation{shift}, 3), 3},
-		"beyond the limit": {slices.Repeat([]fsm.Operation{shift}, 12), 0},
-		"rejected":         {append(slices.Repeat([]fsm.Operation{shift}, 12), reject), 2},
+		"within the limit": {slices.Repeat([]protocol.Operation{shift}, 3), 3},
+		"beyond the limit": {slices.Repeat([]protocol.Operation{shift}, 12), 0},
+		"rejected":         {append(slices.Repeat([]protocol.Operation{shift}, 12), reject), 2},
 	} {
 		log := appliedtest.NewLog(t)
 		log.Machine.LimitChanges(1 << 20)
-		log.Entry(fsm.EncodeRaise(fsm.KnownLevel))
-		log.Operate(fsm.Operation{Kind: fsm.OpSet, Path: shift.Path, Value: numbers(1000)})
+		log.Entry(protocol.EncodeRaise(protocol.KnownLevel))
+		log.Operate(protocol.Operation{Kind: protocol.OpSet, Path: shift.Path, Value: numbers(1000)})
 		set := func(n int64) []byte {
-			return log.Command(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"n"}, Value: tree.IntValue(n)})
+			return log.Command(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"n"}, Value: tree.IntValue(n)})
 		}
-		entry := fsm.EncodeEntry([][]byte{set(1), log.Command(test.operations...), set(2)})
+		entry := protocol.EncodeEntry([][]byte{set(1), log.Command(test.operations...), set(2)})
 		log.Machine.Apply(&raft.Log{Index: 100, Term: 1, Type: raft.LogCommand, Data: entry})
 		changes := log.Machine.State().Changes
 		if len(changes) != test.changes || slices.ContainsFunc(changes, func(c fsm.Change) bool { return len(c.Writes) == 0 }) {
@@ -51,7 +52,7 @@ func TestChangesOfASmallCommandAreLimited(t *testing.T) {
 func TestVeryLargeChangeIsNotRetainedBehindNewerOnes(t *testing.T) {
 	log := appliedtest.NewLog(t)
 	recent := applied.NewPublisher(log.Machine.State(), 64<<10)
-	log.Operate(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"list"}, Value: numbers(10_000)})
+	log.Operate(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"list"}, Value: numbers(10_000)})
 	if recent.Publish(log.Machine.State()); recent.OldestRevision() != 0 {
 		t.Error("the newest change is not retained")
 	}

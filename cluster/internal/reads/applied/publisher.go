@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -164,7 +165,7 @@ func (p *Publisher) Floor() uint64 { return p.floor.Load() }
 func (p *Publisher) Barrier() uint64 { return p.barrier.Load() }
 
 // Level returns the feature level of the current state without blocking.
-func (p *Publisher) Level() fsm.Level { return p.state.Load().Level }
+func (p *Publisher) Level() protocol.Level { return p.state.Load().Level }
 
 // Close makes all current and future waits fail with err.
 func (p *Publisher) Close(err error) {

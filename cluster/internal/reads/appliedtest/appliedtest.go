@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -29,19 +30,19 @@ type Log struct {
 func NewLog(tb testing.TB) *Log {
 	l := &Log{tb: tb, Applied: applied.NewPublisher(fsm.New(nil).State(), applied.HistoryBytes)}
 	l.Machine = fsm.New(l.Applied.Publish)
-	l.session = l.Entry(fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)).Detail
+	l.session = l.Entry(protocol.AppendCommand(nil, protocol.KindOpenSession, protocol.Header{}, nil)).Detail
 	return l
 }
 
 // Entry applies an entry with the given commands, and returns the result of the first.
-func (l *Log) Entry(commands ...[]byte) fsm.Answer {
+func (l *Log) Entry(commands ...[]byte) protocol.Answer {
 	l.tb.Helper()
 	l.index++
-	data := fsm.EncodeEntry(commands)
+	data := protocol.EncodeEntry(commands)
 	responses := l.Machine.ApplyBatch([]*raft.Log{{Index: l.index, Term: 1, Type: raft.LogCommand, Data: data}})
 	answers := responses[0].(fsm.Applied).Answers
 	for _, answer := range answers {
-		if answer.Code != fsm.CodeOK {
+		if answer.Code != protocol.CodeOK {
 			l.tb.Fatal(answer)
 		}
 	}
@@ -51,34 +52,34 @@ func (l *Log) Entry(commands ...[]byte) fsm.Answer {
 // Set applies an entry with one write.
 func (l *Log) Set(at tree.Path, value int64) {
 	l.tb.Helper()
-	l.Operate(fsm.Operation{Kind: fsm.OpSet, Path: at, Value: tree.IntValue(value)})
+	l.Operate(protocol.Operation{Kind: protocol.OpSet, Path: at, Value: tree.IntValue(value)})
 }
 
 // Operate applies an entry with one command of these operations.
-func (l *Log) Operate(operations ...fsm.Operation) {
+func (l *Log) Operate(operations ...protocol.Operation) {
 	l.tb.Helper()
 	l.Entry(l.Command(operations...))
 }
 
 // Command encodes the operations as the session's next command.
-func (l *Log) Command(operations ...fsm.Operation) []byte {
+func (l *Log) Command(operations ...protocol.Operation) []byte {
 	l.tb.Helper()
-	body, err := fsm.EncodeBody(fsm.Transaction{Operations: operations})
+	body, err := protocol.EncodeBody(protocol.Transaction{Operations: operations})
 	if err != nil {
 		l.tb.Fatal(err)
 	}
 	l.sequence++
-	header := fsm.Header{Session: l.session, Sequence: l.sequence, Floor: l.sequence}
-	return fsm.AppendCommand(nil, fsm.KindApply, header, body)
+	header := protocol.Header{Session: l.session, Sequence: l.sequence, Floor: l.sequence}
+	return protocol.AppendCommand(nil, protocol.KindApply, header, body)
 }
 
 // Stage applies an entry with the first part of a backup.
 func (l *Log) Stage(part []byte) {
 	l.tb.Helper()
-	body, err := fsm.EncodePart(fsm.Part{Restore: 1, Bytes: part})
+	body, err := protocol.EncodePart(protocol.Part{Restore: 1, Bytes: part})
 	if err != nil {
 		l.tb.Fatal(err)
 	}
 	l.sequence++
-	l.Entry(fsm.AppendCommand(nil, fsm.KindStage, fsm.Header{Session: l.session, Sequence: l.sequence, Floor: l.sequence}, body))
+	l.Entry(protocol.AppendCommand(nil, protocol.KindStage, protocol.Header{Session: l.session, Sequence: l.sequence, Floor: l.sequence}, body))
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster/internal/resources/account"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -41,7 +41,7 @@ func newCrowd(t *testing.T, changes int, mirror bool) *crowd {
 	member.store.opt.Bytes = int64(changes) * 3000
 	c.node, c.source = member, newSource(t, member)
 	for i := range changes {
-		c.source.do(fsm.Operation{Kind: fsm.OpPut, Path: recordPath(i), Value: tree.StringValue(fmt.Sprint(i, strings.Repeat("x", 1000)))})
+		c.source.do(protocol.Operation{Kind: protocol.OpPut, Path: recordPath(i), Value: tree.StringValue(fmt.Sprint(i, strings.Repeat("x", 1000)))})
 	}
 	member.store.Sync()
 	c.stored = member.store.Stats().Bytes
@@ -191,7 +191,7 @@ func TestStoredSegmentIsLoadedWhileOthersWaitForAPeer(t *testing.T) {
 		other.down.Store(true)
 		s := newSource(t)
 		for i := range 20 {
-			s.do(fsm.Operation{Kind: fsm.OpPut, Path: recordPath(i), Value: tree.IntValue(1)})
+			s.do(protocol.Operation{Kind: protocol.OpPut, Path: recordPath(i), Value: tree.IntValue(1)})
 		}
 		n.install(s.states[19])
 		n.apply(s.states[20])
@@ -245,7 +245,7 @@ func TestPathIndexFindsTheChangesOfAScope(t *testing.T) {
 	var seg segment
 	for i := range 300 {
 		value := tree.ObjectValue(map[string]tree.Value{"n": tree.IntValue(int64(i))})
-		s.do(fsm.Operation{Kind: fsm.OpSet, Path: path(min(i%50, 1)), Value: value}, fsm.Operation{Kind: fsm.OpPut, Path: path(2), Value: value})
+		s.do(protocol.Operation{Kind: protocol.OpSet, Path: path(min(i%50, 1)), Value: value}, protocol.Operation{Kind: protocol.OpPut, Path: path(2), Value: value})
 		seg.add(s.states[i+1].Changes[0])
 	}
 	index, visited, needed := newPathIndex(seg), 0, 0

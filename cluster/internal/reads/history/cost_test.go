@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/resources/account"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -67,7 +67,7 @@ func TestPageOfTheHistoryCostsWhatItReturns(t *testing.T) {
 		s := newSource(t, n)
 		hot := tree.Path{"hot"}
 		for i := range changes {
-			s.do(fsm.Operation{Kind: fsm.OpPut, Path: hot.Child("count"), Value: tree.IntValue(int64(i))})
+			s.do(protocol.Operation{Kind: protocol.OpPut, Path: hot.Child("count"), Value: tree.IntValue(int64(i))})
 		}
 		n.store.Sync()
 		page := func(path tree.Path, before uint64) (revisions []uint64, allocations uint64, bytes int64) {
@@ -116,13 +116,13 @@ func randomChanges(s *source, random *rand.Rand) {
 		for range count {
 			members[fmt.Sprint("k", random.IntN(keys))] = value()
 		}
-		s.do(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"items"}, Value: tree.ObjectValue(members)})
+		s.do(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"items"}, Value: tree.ObjectValue(members)})
 	}
 	set(keys / 2)
 	for range 8 {
 		switch random.IntN(6) {
 		case 0:
-			s.do(fsm.Operation{Kind: fsm.OpRemove, Path: tree.Path{"items"}})
+			s.do(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"items"}})
 			set(keys / 2)
 		case 1, 2:
 			for range 300 {

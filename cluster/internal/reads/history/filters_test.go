@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -107,12 +108,12 @@ func writeNeighbors(s *source, record tree.Path, changes int) (revisions []uint6
 		key, value := fmt.Sprint("k", i), tree.StringValue(fmt.Sprint(i, strings.Repeat("x", 60)))
 		switch {
 		case i%(changes/2) == 0:
-			s.do(fsm.Operation{Kind: fsm.OpPut, Path: record, Value: value})
+			s.do(protocol.Operation{Kind: protocol.OpPut, Path: record, Value: value})
 			revisions = slices.Insert(revisions, 0, s.revision())
 		case i%2 == 0:
-			s.do(fsm.Operation{Kind: fsm.OpPut, Path: record[:1].Child(key), Value: value})
+			s.do(protocol.Operation{Kind: protocol.OpPut, Path: record[:1].Child(key), Value: value})
 		default:
-			s.do(fsm.Operation{Kind: fsm.OpSet, Path: record[:1], Value: tree.ObjectValue(map[string]tree.Value{key: value})})
+			s.do(protocol.Operation{Kind: protocol.OpSet, Path: record[:1], Value: tree.ObjectValue(map[string]tree.Value{key: value})})
 		}
 	}
 	return revisions
@@ -164,7 +165,7 @@ func TestFiltersAreChargedAndYield(t *testing.T) {
 			for i := range 1000 {
 				members[fmt.Sprint("key ", i)] = tree.IntValue(int64(s.revision()))
 			}
-			s.do(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"items"}, Value: tree.ObjectValue(members)})
+			s.do(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"items"}, Value: tree.ObjectValue(members)})
 			n.store.Sync()
 		}
 	}

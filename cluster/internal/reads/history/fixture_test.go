@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -103,12 +104,12 @@ type source struct {
 
 func newSource(t *testing.T, nodes ...*node) *source {
 	s := &source{Log: appliedtest.NewLog(t), nodes: nodes}
-	s.Entry(fsm.EncodeRaise(fsm.KnownLevel))
+	s.Entry(protocol.EncodeRaise(protocol.KnownLevel))
 	s.states = append(s.states, s.Machine.State())
 	return s
 }
 
-func (s *source) do(operations ...fsm.Operation) {
+func (s *source) do(operations ...protocol.Operation) {
 	s.Operate(operations...)
 	state := s.Machine.State()
 	if len(state.Changes) > 0 {
@@ -123,7 +124,7 @@ func (s *source) do(operations ...fsm.Operation) {
 func (s *source) write(changes int) {
 	for range changes {
 		text := fmt.Sprint(len(s.states), strings.Repeat("x", 1000))
-		s.do(fsm.Operation{Kind: fsm.OpPut, Path: tree.Path{"items", fmt.Sprint(len(s.states) % 7)}, Value: tree.StringValue(text)})
+		s.do(protocol.Operation{Kind: protocol.OpPut, Path: tree.Path{"items", fmt.Sprint(len(s.states) % 7)}, Value: tree.StringValue(text)})
 	}
 }
 

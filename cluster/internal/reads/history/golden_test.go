@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -19,17 +19,17 @@ func TestGoldenSegmentIsRead(t *testing.T) {
 	}
 	s, written := newSource(t), segment{}
 	for _, step := range []struct {
-		kind  fsm.OperationKind
+		kind  protocol.OperationKind
 		path  tree.Path
 		value any
 	}{
-		{fsm.OpSet, nil, map[string]any{"wide": wide, "list": []string{"a", "b"}}},
-		{fsm.OpPut, tree.Path{"wide"}, map[string]any{"k1": 1.5}},
-		{fsm.OpDifference, tree.Path{"list"}, []string{"a"}},
-		{fsm.OpRemove, tree.Path{"wide"}, nil},
+		{protocol.OpSet, nil, map[string]any{"wide": wide, "list": []string{"a", "b"}}},
+		{protocol.OpPut, tree.Path{"wide"}, map[string]any{"k1": 1.5}},
+		{protocol.OpDifference, tree.Path{"list"}, []string{"a"}},
+		{protocol.OpRemove, tree.Path{"wide"}, nil},
 	} {
 		value, _ := tree.ValueOf(step.value)
-		s.do(fsm.Operation{Kind: step.kind, Path: step.path, Value: value})
+		s.do(protocol.Operation{Kind: step.kind, Path: step.path, Value: value})
 		written.add(s.Machine.State().Changes[0])
 	}
 	const golden = "testdata/segment-v1.bin"

@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -45,7 +46,7 @@ func (w *twins) each(do func(*node)) { do(w.releasing); do(w.whole) }
 
 // put writes text on both nodes, and does the work of Store.Run. In memory, the change counts as far more than its encoding.
 func (w *twins) put(path tree.Path, text string) {
-	w.do(fsm.Operation{Kind: fsm.OpPut, Path: path, Value: tree.StringValue(text)})
+	w.do(protocol.Operation{Kind: protocol.OpPut, Path: path, Value: tree.StringValue(text)})
 	state := w.Machine.State()
 	inflated := state
 	inflated.Changes = slices.Clone(state.Changes)

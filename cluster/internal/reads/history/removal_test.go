@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -30,9 +31,9 @@ func TestDeferredTemporaryItemsAreStored(t *testing.T) {
 	s := newSource(t)
 	s.Machine.DeferTemporary()
 	for i := range n {
-		s.Operate(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"sessions", strconv.Itoa(i)}}, fsm.Operation{Kind: fsm.OpExpire, Value: tree.IntValue(1)})
+		s.Operate(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"sessions", strconv.Itoa(i)}}, protocol.Operation{Kind: protocol.OpExpire, Value: tree.IntValue(1)})
 	}
-	s.Operate(fsm.Operation{Kind: fsm.OpRemove, Path: tree.Path{"sessions"}})
+	s.Operate(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"sessions"}})
 	change, stored := s.Machine.State().Changes[0], 0
 	for data := appendRemovals(nil, change); len(data) > 0; stored++ {
 		var err error

@@ -14,6 +14,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -235,7 +236,7 @@ func appendRemovals(dst []byte, change fsm.Change) []byte {
 // removal is one element that appendRemovals has encoded. Only one with recipeMark has a kind and a class.
 type removal struct {
 	mark byte
-	fsm.Declaration
+	protocol.Declaration
 }
 
 // consumeRemoval decodes the first removal in data, which must not be empty.
@@ -247,7 +248,7 @@ func consumeRemoval(data []byte) (r removal, rest []byte, err error) {
 	if len(rest) < 2 || len(rest) < 2+int(rest[1]) {
 		return r, nil, fmt.Errorf("%w: truncated recipe in the history", tree.ErrCorrupt)
 	}
-	r.Class, r.Kind = fsm.Class(rest[0]), string(rest[2:][:rest[1]])
+	r.Class, r.Kind = protocol.Class(rest[0]), string(rest[2:][:rest[1]])
 	return r, rest[2+len(r.Kind):], nil
 }
 

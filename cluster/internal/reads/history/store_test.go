@@ -18,6 +18,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -211,7 +212,7 @@ func TestCursorHoldsTheHistoryUpToTheHardLimit(t *testing.T) {
 		n, cursor := newNode(t, inMemory()), tree.Path{"cursor"}
 		s := newSource(t, n)
 		s.write(100)
-		s.do(fsm.Operation{Kind: fsm.OpPut, Path: cursor, Value: tree.IntValue(50)}, fsm.Operation{Kind: fsm.OpHoldHistory, Path: cursor})
+		s.do(protocol.Operation{Kind: protocol.OpPut, Path: cursor, Value: tree.IntValue(50)}, protocol.Operation{Kind: protocol.OpHoldHistory, Path: cursor})
 		s.write(300)
 		n.tick()
 		time.Sleep(2 * testAge)
@@ -233,12 +234,12 @@ func TestCompactionErasesExactlyTheOlderValues(t *testing.T) {
 		n := newNode(t, files)
 		s := newSource(t, n)
 		for _, value := range []string{"secret", "replacement", "last"} {
-			s.do(fsm.Operation{Kind: fsm.OpPut, Path: path, Value: tree.StringValue(value)})
+			s.do(protocol.Operation{Kind: protocol.OpPut, Path: path, Value: tree.StringValue(value)})
 		}
 		s.write(fill)
 		cursor := tree.Path{"cursor"}
-		s.do(fsm.Operation{Kind: fsm.OpPut, Path: cursor, Value: tree.IntValue(1)}, fsm.Operation{Kind: fsm.OpHoldHistory, Path: cursor})
-		s.do(fsm.Operation{Kind: fsm.OpCompactHistory, Value: tree.IntValue(2)})
+		s.do(protocol.Operation{Kind: protocol.OpPut, Path: cursor, Value: tree.IntValue(1)}, protocol.Operation{Kind: protocol.OpHoldHistory, Path: cursor})
+		s.do(protocol.Operation{Kind: protocol.OpCompactHistory, Value: tree.IntValue(2)})
 		if n.tick(); n.store.Stats().Overruns > 0 {
 			t.Error("the compaction counts as an overrun")
 		}
@@ -259,9 +260,9 @@ func TestLargeChangeIsFetchedInChunksOrEndsTheHistory(t *testing.T) {
 	n.store.opt.Bytes = 16 << 20
 	fill := func(megabytes int) {
 		for i := range megabytes {
-			s.do(fsm.Operation{Kind: fsm.OpPut, Path: tree.Path{"big", fmt.Sprint(i)}, Value: tree.StringValue(strings.Repeat("x", 1<<20))})
+			s.do(protocol.Operation{Kind: protocol.OpPut, Path: tree.Path{"big", fmt.Sprint(i)}, Value: tree.StringValue(strings.Repeat("x", 1<<20))})
 		}
-		s.do(fsm.Operation{Kind: fsm.OpRemove, Path: tree.Path{"big"}})
+		s.do(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"big"}})
 	}
 	fill(2*chunkBytes>>20 + 1)
 	late.install(s.Machine.State())
@@ -354,7 +355,7 @@ func TestHistorySurvivesALackOfDescriptors(t *testing.T) {
 		s.write(20)
 		n.store.Sync()
 		for i := range 2 { // the second change has a segment of its own
-			s.do(fsm.Operation{Kind: fsm.OpPut, Path: tree.Path{"large"}, Value: tree.StringValue(strings.Repeat(fmt.Sprint(i), 600<<10))})
+			s.do(protocol.Operation{Kind: protocol.OpPut, Path: tree.Path{"large"}, Value: tree.StringValue(strings.Repeat(fmt.Sprint(i), 600<<10))})
 		}
 		n.tick()
 		n.has(s, 20)
@@ -437,11 +438,11 @@ func TestLargeChangeDoesNotFillTheDisk(t *testing.T) {
 		n.store.opt.ShortageFor = func(bytes int64) int64 { return bytes - disk.free() }
 		s := newSource(t, n)
 		for i := range values {
-			s.do(fsm.Operation{Kind: fsm.OpPut, Path: tree.Path{"large", fmt.Sprint(i)}, Value: tree.StringValue(strings.Repeat("x", valueBytes))})
+			s.do(protocol.Operation{Kind: protocol.OpPut, Path: tree.Path{"large", fmt.Sprint(i)}, Value: tree.StringValue(strings.Repeat("x", valueBytes))})
 			n.store.Sync()
 		}
 		disk.capacity += test.free - disk.free()
-		s.do(fsm.Operation{Kind: fsm.OpRemove, Path: tree.Path{"large"}})
+		s.do(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"large"}})
 		n.tick()
 		if stats := n.store.Stats(); disk.leastFree < 0 || stats.Floor != uint64(test.oldest) || stats.Damaged > 0 {
 			t.Errorf("%+v: %d bytes were left: %+v", test, disk.leastFree, stats)
@@ -457,10 +458,10 @@ func TestDiskThatReportsFreedSpaceLateKeepsItsHistory(t *testing.T) {
 	n.store.opt.ShortageFor = func(int64) int64 { return valueBytes / 2 }
 	s := newSource(t, n)
 	for i := range values {
-		s.do(fsm.Operation{Kind: fsm.OpPut, Path: tree.Path{"large", fmt.Sprint(i)}, Value: tree.StringValue(strings.Repeat("x", valueBytes))})
+		s.do(protocol.Operation{Kind: protocol.OpPut, Path: tree.Path{"large", fmt.Sprint(i)}, Value: tree.StringValue(strings.Repeat("x", valueBytes))})
 		n.store.Sync()
 	}
-	s.do(fsm.Operation{Kind: fsm.OpRemove, Path: tree.Path{"large"}})
+	s.do(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"large"}})
 	if n.tick(); n.store.Stats().Oldest != 1 {
 		t.Fatalf("want only the first file dropped: %+v", n.store.Stats())
 	}

@@ -7,6 +7,7 @@ import (
 	"example.com/gstate/cluster/internal/leader/leadership"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // A follower applies an entry that the leader has announced (package commitnotice) before the leader's commit index
@@ -89,7 +90,7 @@ func (r *Reader) askAsVoter(ctx context.Context, leader string) (uint64, error) 
 		err = r.Peers.CallNumbers(ctx, leader, peer.KindReadInTerm, request, &index)
 		return index, err
 	}
-	if r.Applied.Level() < fsm.AnnounceEntriesLevel {
+	if r.Applied.Level() < protocol.AnnounceEntriesLevel {
 		return exact(ctx) // the leader may not know KindReadAnnounced
 	}
 	var index, announced uint64

@@ -11,7 +11,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/shared/peertest"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 type advancingRaft struct {
@@ -21,7 +21,7 @@ type advancingRaft struct {
 
 func (r advancingRaft) CommitIndex() uint64 { return r.commit.Load() }
 
-func publish(n *peertest.Node, index uint64, level fsm.Level) {
+func publish(n *peertest.Node, index uint64, level protocol.Level) {
 	state := n.Applied.State()
 	state.Index, state.Level = index, level
 	n.Applied.Publish(state)
@@ -67,7 +67,7 @@ func TestReadSkipsOnlyWhatNoFollowerHasStored(t *testing.T) {
 						return test.c(ctx, &commit)
 					}
 					reader, b := newReader(t, "b", "abc", who != "non-voter")
-					level := fsm.AnnounceEntriesLevel
+					level := protocol.AnnounceEntriesLevel
 					b.Script[peer.KindReadIndex] = leader.ServeReadIndex
 					b.Script[peer.KindReadInTerm] = func(ctx context.Context, _ string, body []byte) ([]byte, error) {
 						return leader.ServeReadInTerm(ctx, "b", body)

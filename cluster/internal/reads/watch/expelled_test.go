@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -15,7 +16,7 @@ func TestDeletionsWithinOnePassAreFilteredByTheTreeOfTheirTime(t *testing.T) {
 		h.Set(tree.Path{"sessions", "first", "n"}, -1)
 		filtered, page := h.subscribe(h.query(`sessions[n = 7]`), Options{}), h.subscribe(h.query(`sessions[order n limit 1]`), Options{})
 		var commands [][]byte
-		apply := func(operations ...fsm.Operation) {
+		apply := func(operations ...protocol.Operation) {
 			if oneEntry {
 				commands = append(commands, h.Command(operations...))
 			} else {
@@ -24,10 +25,10 @@ func TestDeletionsWithinOnePassAreFilteredByTheTreeOfTheirTime(t *testing.T) {
 		}
 		for i := range int64(100) {
 			at := tree.Path{"sessions", fmt.Sprint("s", i%10)}
-			apply(fsm.Operation{Kind: fsm.OpSet, Path: owner},
-				fsm.Operation{Kind: fsm.OpSet, Path: at.Child("n"), Value: tree.IntValue(i)},
-				fsm.Operation{Kind: fsm.OpKeepWhile, Path: at, Keeper: owner})
-			apply(fsm.Operation{Kind: fsm.OpDelete, Path: owner})
+			apply(protocol.Operation{Kind: protocol.OpSet, Path: owner},
+				protocol.Operation{Kind: protocol.OpSet, Path: at.Child("n"), Value: tree.IntValue(i)},
+				protocol.Operation{Kind: protocol.OpKeepWhile, Path: at, Keeper: owner})
+			apply(protocol.Operation{Kind: protocol.OpDelete, Path: owner})
 		}
 		if oneEntry {
 			h.Entry(commands...)
@@ -80,7 +81,7 @@ func TestAnIndexKeepsNoDeletions(t *testing.T) {
 		if watched {
 			watch = h.subscribe(query, Options{})
 		}
-		h.Operate(fsm.Operation{Kind: fsm.OpDelete, Path: owner})
+		h.Operate(protocol.Operation{Kind: protocol.OpDelete, Path: owner})
 		h.registry.Advance()
 		if kept := h.registry.indexes.mu.indexes[0].pending.Causes.Expelled; len(kept) > 0 {
 			t.Errorf("watched %v: the index keeps %v", watched, kept)
@@ -100,7 +101,7 @@ func TestADeletionOutsideTheResultReachesALaggingSubscriber(t *testing.T) {
 	_, _, _, _ = h.registry.Take(lagging)
 	h.Set(sessions.Child("s1", "n"), 7)
 	_, _, _, _ = h.registry.Take(current)
-	h.Operate(fsm.Operation{Kind: fsm.OpDelete, Path: owner})
+	h.Operate(protocol.Operation{Kind: protocol.OpDelete, Path: owner})
 	if _, _, update, _ := h.registry.Take(current); len(update.Causes.Expelled) > 0 {
 		t.Errorf("the current subscriber keeps %v", update.Causes.Expelled)
 	}
@@ -137,7 +138,7 @@ func BenchmarkExpiries(b *testing.B) {
 						h.keepWhile(tree.Path{"owners", fmt.Sprint(i)}, sessions, i*deletions/changes, deletions/changes)
 					}
 					for i := range changes {
-						removals = append(removals, h.Command(fsm.Operation{Kind: fsm.OpDelete, Path: tree.Path{"owners", fmt.Sprint(i)}}))
+						removals = append(removals, h.Command(protocol.Operation{Kind: protocol.OpDelete, Path: tree.Path{"owners", fmt.Sprint(i)}}))
 					}
 					for _, q := range h.registry.mu.queries {
 						for s := range q.subscribers {
@@ -155,11 +156,11 @@ func BenchmarkExpiries(b *testing.B) {
 
 // keepWhile creates owner, and n children of parent that are deleted with it. Each has its number, from first on, as the field n.
 func (h *fixture) keepWhile(owner, parent tree.Path, first, n int) {
-	operations := []fsm.Operation{{Kind: fsm.OpSet, Path: owner}}
+	operations := []protocol.Operation{{Kind: protocol.OpSet, Path: owner}}
 	for i := first; i < first+n; i++ {
 		at := parent.Child(fmt.Sprint("s", i))
-		operations = append(operations, fsm.Operation{Kind: fsm.OpSet, Path: at.Child("n"), Value: tree.IntValue(int64(i))},
-			fsm.Operation{Kind: fsm.OpKeepWhile, Path: at, Keeper: owner})
+		operations = append(operations, protocol.Operation{Kind: protocol.OpSet, Path: at.Child("n"), Value: tree.IntValue(int64(i))},
+			protocol.Operation{Kind: protocol.OpKeepWhile, Path: at, Keeper: owner})
 	}
 	h.Operate(operations...)
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -13,7 +13,7 @@ import (
 func (h *fixture) outgrow(advance bool) uint64 {
 	for range 4 {
 		text := strings.Repeat(string(rune('a'+h.Applied.Tree().Revision()%2)), 900<<10)
-		if h.Operate(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"large"}, Value: tree.StringValue(text)}); advance {
+		if h.Operate(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"large"}, Value: tree.StringValue(text)}); advance {
 			h.registry.Advance()
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -29,7 +29,7 @@ func TestSearchGetsOnlyTheIndexesOfItsItems(t *testing.T) {
 	h := newFixture(t)
 	h.addUsers(0, 10)
 	h.Set(tree.Path{"tenants", "1", "orders", "a", "n"}, 1)
-	h.Operate(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"alias"}, Value: tree.LinkValue(tree.Path{"users"})})
+	h.Operate(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"alias"}, Value: tree.LinkValue(tree.Path{"users"})})
 	h.indexTenants(5)
 	h.index(tree.Path{"users"}, "score")
 	h.index(tree.Path{"users"}, "score")
@@ -87,7 +87,7 @@ func (h *fixture) rescore(from, to int) {
 	for i := from; i < to; i++ {
 		users[fmt.Sprint("u", i)] = tree.ObjectValue(map[string]tree.Value{"score": tree.IntValue(int64(-i))})
 	}
-	h.Operate(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"users"}, Value: tree.ObjectValue(users)})
+	h.Operate(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"users"}, Value: tree.ObjectValue(users)})
 }
 
 func TestIndexesOfPastTreesAreCountedAndFreed(t *testing.T) {

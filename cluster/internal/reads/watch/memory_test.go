@@ -16,7 +16,7 @@ import (
 
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -28,7 +28,7 @@ func (h *fixture) addUsers(from, to int) {
 		for i := from; i < min(to, from+5000); i++ {
 			users[fmt.Sprint("u", i)] = tree.ObjectValue(map[string]tree.Value{"name": tree.IntValue(0), "score": tree.IntValue(int64(i))})
 		}
-		h.Operate(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"users"}, Value: tree.ObjectValue(users)})
+		h.Operate(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"users"}, Value: tree.ObjectValue(users)})
 	}
 }
 
@@ -204,7 +204,7 @@ func TestQueryThatIsTooLargeIsNotAttempted(t *testing.T) {
 	}
 	query := h.query(`deep[match **] $key`)
 	s := h.subscribe(query, Options{})
-	h.Operate(fsm.Operation{Kind: fsm.OpSet, Path: deep, Value: tree.ArrayValue(make([]tree.Value, 4000)...)})
+	h.Operate(protocol.Operation{Kind: protocol.OpSet, Path: deep, Value: tree.ArrayValue(make([]tree.Value, 4000)...)})
 	if _, err := h.registry.Subscribe(t.Context(), query, Options{}); !errors.Is(err, tree.ErrTooLarge) || !errors.Is(h.ended(s), tree.ErrTooLarge) {
 		t.Errorf("a new watch: %v; the earlier one: %v", err, h.ended(s))
 	}
@@ -253,11 +253,11 @@ func TestPendingDeletionsAreCharged(t *testing.T) {
 	h.Set(tree.Path{"owner"}, 1)
 	for i := range 100 {
 		at := tree.Path{"sessions", fmt.Sprint(i)}
-		h.Operate(fsm.Operation{Kind: fsm.OpSet, Path: at}, fsm.Operation{Kind: fsm.OpKeepWhile, Path: at, Keeper: tree.Path{"owner"}})
+		h.Operate(protocol.Operation{Kind: protocol.OpSet, Path: at}, protocol.Operation{Kind: protocol.OpKeepWhile, Path: at, Keeper: tree.Path{"owner"}})
 	}
 	h.registry.Advance()
 	before := h.used()
-	h.Operate(fsm.Operation{Kind: fsm.OpDelete, Path: tree.Path{"owner"}})
+	h.Operate(protocol.Operation{Kind: protocol.OpDelete, Path: tree.Path{"owner"}})
 	if _, _, update, _ := h.registry.Take(s); len(update.Causes.Expelled) != 100 || h.used() != before+100*expelledMemory {
 		t.Errorf("%d deletions add %d bytes", len(update.Causes.Expelled), h.used()-before)
 	}

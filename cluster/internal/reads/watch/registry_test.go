@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/cluster/internal/reads/appliedtest"
 	"example.com/gstate/cluster/internal/resources/account"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -156,10 +156,10 @@ func TestHistoryBoundsMemoryOfSmallCommands(t *testing.T) {
 		many[i] = tree.IntValue(int64(i))
 	}
 	at := tree.Path{"set"}
-	h.Operate(fsm.Operation{Kind: fsm.OpSet, Path: at, Value: tree.ArrayValue(many...)})
+	h.Operate(protocol.Operation{Kind: protocol.OpSet, Path: at, Value: tree.ArrayValue(many...)})
 	before := heapBytes()
 	for i := range commands {
-		h.Operate(fsm.Operation{Kind: fsm.OpUnion, Path: at, Value: tree.ArrayValue(tree.IntValue(int64(elements + i)))})
+		h.Operate(protocol.Operation{Kind: protocol.OpUnion, Path: at, Value: tree.ArrayValue(tree.IntValue(int64(elements + i)))})
 	}
 	held := heapBytes() - before
 	if remembered := h.Applied.Tree().Revision() - h.Applied.OldestRevision(); held > applied.HistoryBytes*5/4 || remembered < commands/3 {

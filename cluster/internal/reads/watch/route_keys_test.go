@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/internal/reads/history"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -53,10 +53,12 @@ func (h *fixture) addRooms(n int) {
 }
 
 func (h *fixture) setValue(p tree.Path, v tree.Value) {
-	h.Operate(fsm.Operation{Kind: fsm.OpSet, Path: p, Value: v})
+	h.Operate(protocol.Operation{Kind: protocol.OpSet, Path: p, Value: v})
 }
 
-func (h *fixture) remove(p tree.Path) { h.Operate(fsm.Operation{Kind: fsm.OpDelete, Path: p}) }
+func (h *fixture) remove(p tree.Path) {
+	h.Operate(protocol.Operation{Kind: protocol.OpDelete, Path: p})
+}
 
 // changeRoom makes a random change to one of the first n rooms, which concerns some of the first n users.
 func (h *fixture) changeRoom(random *rand.Rand, n int) {

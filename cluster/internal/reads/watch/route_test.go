@@ -10,7 +10,7 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -193,7 +193,7 @@ func TestSpanListsOnlyTheEntriesOfTheRoute(t *testing.T) {
 		h.Set(user(20, "name"), 1)
 		h.Set(user(21, "score"), 22)
 		h.Set(user(21, "score"), 23)
-		h.Operate(fsm.Operation{Kind: fsm.OpDelete, Path: user(24)})
+		h.Operate(protocol.Operation{Kind: protocol.OpDelete, Path: user(24)})
 		crowd := h.crowd(40, `users[score = %d]`, Options{})
 		ctx, session := history.NewReader(history.ReaderOptions{Applied: h.Applied}).Begin(t.Context())
 		for i, want := range []string{"[users.u20]", "[users.u21]", "[users.u21]", "[users.u21]", "[users.u24]", "[]"} {

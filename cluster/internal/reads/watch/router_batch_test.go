@@ -6,40 +6,40 @@ import (
 	"slices"
 	"testing"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // randomUserOperations changes one of the first n users, or sometimes does something that examineBatch must leave alone.
-func randomUserOperations(random *rand.Rand, n int) []fsm.Operation {
+func randomUserOperations(random *rand.Rand, n int) []protocol.Operation {
 	i, number := random.IntN(n), tree.IntValue(int64(random.IntN(20)))
 	users, owner := tree.Path{"users"}, tree.Path{"owner"}
-	set := func(p tree.Path, v tree.Value) fsm.Operation {
-		return fsm.Operation{Kind: fsm.OpSet, Path: p, Value: v}
+	set := func(p tree.Path, v tree.Value) protocol.Operation {
+		return protocol.Operation{Kind: protocol.OpSet, Path: p, Value: v}
 	}
-	remove := func(p tree.Path) fsm.Operation { return fsm.Operation{Kind: fsm.OpDelete, Path: p} }
+	remove := func(p tree.Path) protocol.Operation { return protocol.Operation{Kind: protocol.OpDelete, Path: p} }
 	object := func(key string, v tree.Value) tree.Value { return tree.ObjectValue(map[string]tree.Value{key: v}) }
 	switch kind := random.IntN(50); {
 	case kind == 0:
-		return []fsm.Operation{set(users, object(user(i)[1], object("score", number)))}
+		return []protocol.Operation{set(users, object(user(i)[1], object("score", number)))}
 	case kind == 1:
-		return []fsm.Operation{set(nil, object("users", object(user(i)[1], object("score", number))))}
+		return []protocol.Operation{set(nil, object("users", object(user(i)[1], object("score", number))))}
 	case kind == 2:
-		return []fsm.Operation{set(user(i, "name"), number), {Kind: fsm.OpDeleteWhenEmpty, Path: users}}
+		return []protocol.Operation{set(user(i, "name"), number), {Kind: protocol.OpDeleteWhenEmpty, Path: users}}
 	case kind == 3:
-		return []fsm.Operation{remove(user(i)), set(user(i, "score"), tree.LinkValue(user(random.IntN(n), "name")))}
+		return []protocol.Operation{remove(user(i)), set(user(i, "score"), tree.LinkValue(user(random.IntN(n), "name")))}
 	case kind < 7:
-		return []fsm.Operation{set(owner, number), remove(user(i)), set(user(i, "score"), number), {Kind: fsm.OpKeepWhile, Path: user(i), Keeper: owner}}
+		return []protocol.Operation{set(owner, number), remove(user(i)), set(user(i, "score"), number), {Kind: protocol.OpKeepWhile, Path: user(i), Keeper: owner}}
 	case kind < 10:
-		return []fsm.Operation{remove(owner)}
+		return []protocol.Operation{remove(owner)}
 	case kind < 22:
-		return []fsm.Operation{remove(user(i))}
+		return []protocol.Operation{remove(user(i))}
 	case kind < 28:
-		return []fsm.Operation{set(user(i, "name"), number)}
+		return []protocol.Operation{set(user(i, "name"), number)}
 	case kind < 34:
-		return []fsm.Operation{set(user(i, "sub", "score"), number)}
+		return []protocol.Operation{set(user(i, "sub", "score"), number)}
 	}
-	return []fsm.Operation{set(user(i, "score"), number)}
+	return []protocol.Operation{set(user(i, "score"), number)}
 }
 
 // addSecondRouter makes the registry redo each batch that writes to the users.
@@ -48,7 +48,7 @@ func addSecondRouter(h *fixture) { h.crowd(20, `users[unused = %d]`, Options{}) 
 // routedBatches applies random batches to a collection of n users, and describes what a crowd learns of each.
 func routedBatches(t *testing.T, format string, n int, redone bool) (trace []string) {
 	h, random := newFixture(t), rand.New(rand.NewPCG(uint64(n), 1))
-	h.Entry(fsm.EncodeRaise(fsm.KnownLevel))
+	h.Entry(protocol.EncodeRaise(protocol.KnownLevel))
 	h.addUsers(0, n)
 	crowd := h.crowd(20, format, Options{Every: true})
 	x := crowd[19].route.router
@@ -99,16 +99,16 @@ func TestBatchThatIsNotRedoneGivesTheSameUpdates(t *testing.T) {
 // Removing an element changes the later ones too, although no write names them.
 func TestBatchOnAnArrayReportsEachChange(t *testing.T) {
 	h := newFixture(t)
-	h.Entry(fsm.EncodeRaise(fsm.KnownLevel))
+	h.Entry(protocol.EncodeRaise(protocol.KnownLevel))
 	var elements []tree.Value
 	for i := range int64(40) {
 		elements = append(elements, tree.ObjectValue(map[string]tree.Value{"score": tree.IntValue(i)}))
 	}
 	h.setValue(tree.Path{"users"}, tree.ArrayValue(elements...))
 	s := h.crowd(20, `users[score = %d]`, Options{Every: true})[19]
-	h.Entry(h.Command(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"users", "30", "score"}, Value: tree.IntValue(19)}),
-		h.Command(fsm.Operation{Kind: fsm.OpRemoveAt, Path: tree.Path{"users"}, Value: tree.IntValue(0)}),
-		h.Command(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"users", "29", "score"}, Value: tree.IntValue(30)}))
+	h.Entry(h.Command(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"users", "30", "score"}, Value: tree.IntValue(19)}),
+		h.Command(protocol.Operation{Kind: protocol.OpRemoveAt, Path: tree.Path{"users"}, Value: tree.IntValue(0)}),
+		h.Command(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"users", "29", "score"}, Value: tree.IntValue(30)}))
 	if _, _, update, err := h.registry.Take(s); err != nil || !update.woken || update.Sole != 0 {
 		t.Errorf("woken %v for the sole change %d, %v; want several changes", update.woken, update.Sole, err)
 	}
@@ -124,7 +124,7 @@ func TestBatchOfWritesToDifferentEntriesIsNotRedone(t *testing.T) {
 		}
 		var commands [][]byte
 		for i := range 40 {
-			commands = append(commands, h.Command(fsm.Operation{Kind: fsm.OpSet, Path: user(100+100*i, "name"), Value: tree.IntValue(1)}))
+			commands = append(commands, h.Command(protocol.Operation{Kind: protocol.OpSet, Path: user(100+100*i, "name"), Value: tree.IntValue(1)}))
 		}
 		h.Entry(commands...)
 		return h.allocationsOfPass()

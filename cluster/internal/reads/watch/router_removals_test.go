@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"testing"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -25,7 +25,7 @@ func TestRoutedWatchKeepsTheDeletionOfAnEntryThatLeftUnnoticed(t *testing.T) {
 			h.value(s)
 			want = 0
 		}
-		h.Operate(fsm.Operation{Kind: fsm.OpDelete, Path: owner})
+		h.Operate(protocol.Operation{Kind: protocol.OpDelete, Path: owner})
 		if _, _, update, _ := h.registry.Take(s); len(update.Causes.Expelled) != want {
 			t.Errorf("with %s in between: the deletions are %v, want %d", between, update.Causes.Expelled, want)
 		}
@@ -46,11 +46,11 @@ func TestRoutesShareNoDeletionsWhenTheCollectionGoesWithItsLastEntry(t *testing.
 	h, sessions, owner := newFixture(t), tree.Path{"sessions"}, tree.Path{"owner"}
 	h.keepWhile(owner, sessions, 0, n)
 	last := tree.Path{"last"} // makes the collection outlive its entries
-	h.Operate(fsm.Operation{Kind: fsm.OpSet, Path: last}, fsm.Operation{Kind: fsm.OpKeepWhile, Path: last, Keeper: owner},
-		fsm.Operation{Kind: fsm.OpKeepWhile, Path: sessions, Keeper: last})
+	h.Operate(protocol.Operation{Kind: protocol.OpSet, Path: last}, protocol.Operation{Kind: protocol.OpKeepWhile, Path: last, Keeper: owner},
+		protocol.Operation{Kind: protocol.OpKeepWhile, Path: sessions, Keeper: last})
 	q := h.crowd(n, `sessions[n = %d]`, Options{})[n-1].query
 	before := h.Applied.Tree()
-	h.Operate(fsm.Operation{Kind: fsm.OpDelete, Path: owner})
+	h.Operate(protocol.Operation{Kind: protocol.OpDelete, Path: owner})
 	q.route.router.examine(routedChange{Change: &h.Machine.State().Changes[0], before: before, after: h.Applied.Tree()}, nil)
 	given := make(map[string]bool)
 	for _, one := range q.removals {
@@ -70,7 +70,7 @@ func TestQueriesOfOneRouteShareTheLookupsOfADeletion(t *testing.T) {
 	}
 	h.crowd(16, `sessions[team = %d]`, Options{})
 	h.crowd(queries, `sessions[team = -1 and n > %d] $count`, Options{})
-	h.Operate(fsm.Operation{Kind: fsm.OpDelete, Path: owner})
+	h.Operate(protocol.Operation{Kind: protocol.OpDelete, Path: owner})
 	if n := h.allocationsOfPass(); n > 2*queries*deletions {
 		t.Errorf("%d allocations for %d queries and %d deletions", n, queries, deletions)
 	}

@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/progress"
 	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/errtext"
 )
@@ -25,7 +26,7 @@ type FirstRestoreOptions struct {
 	// RestoreFrom holds the backups. It may be nil if Applied does not withhold its state.
 	RestoreFrom *backup.Archive
 	Levels      *leadertask.Raiser
-	// RestoreIfNew restores b and returns the new revision. It fails with fsm.ErrConflict unless the cluster is at revision 0.
+	// RestoreIfNew restores b and returns the new revision. It fails with protocol.ErrConflict unless the cluster is at revision 0.
 	RestoreIfNew func(ctx context.Context, b restore.Backup) (uint64, error)
 }
 
@@ -135,7 +136,7 @@ func (r *FirstRestore) attempt(ctx context.Context) error {
 	revision, err := r.RestoreIfNew(ctx, b)
 	if err == nil {
 		r.Log.Info("backup restored", "name", name, "revision", revision)
-	} else if !errors.Is(err, fsm.ErrConflict) {
+	} else if !errors.Is(err, protocol.ErrConflict) {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	return nil
@@ -188,7 +189,7 @@ func (r *FirstRestore) AdmitWrite(ctx context.Context) error {
 // CheckProposal makes a leader reject the writes of nodes that have no RestoreFrom themselves.
 func (r *FirstRestore) CheckProposal(commands [][]byte) error {
 	for i := 0; r.Applied.Withheld() && i < len(commands); i++ {
-		if command, _ := fsm.DecodeCommand(commands[i]); command.Kind == fsm.KindApply || command.Kind == fsm.KindApplyStaged || command.Kind == fsm.KindRevert {
+		if command, _ := protocol.DecodeCommand(commands[i]); command.Kind == protocol.KindApply || command.Kind == protocol.KindApplyStaged || command.Kind == protocol.KindRevert {
 			return propose.NotProposed(r.Err())
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/gunzip"
 	"example.com/gstate/tree"
 )
@@ -19,7 +20,7 @@ type Backup struct {
 	Time    time.Time
 	Tree    *tree.Tree
 	// Lifetimes recreates the leases, owners, quotas and declarations.
-	Lifetimes []fsm.Operation
+	Lifetimes []protocol.Operation
 }
 
 // ReadBackup decodes a backup, which may be compressed, unless it needs more than limit bytes of memory.

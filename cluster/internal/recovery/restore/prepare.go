@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/progress"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 // Prepare makes all nodes build the items of a restore or revert in the background, and waits until this node
 // has. body is that of the command that kind announces. It fails only if ctx is done: without a preparation,
 // that command merely stalls other writes for longer.
-func (s *Stager) Prepare(ctx context.Context, kind fsm.Kind, body []byte, report func()) error {
+func (s *Stager) Prepare(ctx context.Context, kind protocol.Kind, body []byte, report func()) error {
 	ctx, cancel := s.Tasks.Bind(ctx)
 	defer cancel()
 	_, err := s.Send(ctx, kind, body)

@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/cluster/internal/shared/progress"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // Restorer implements cluster.Node.Restore.
@@ -30,18 +31,18 @@ type Restorer struct {
 
 // Restore uploads b and applies it if the conditions hold. It returns the state machine's response, which may
 // be a rejection. observe may be nil.
-func (r *Restorer) Restore(ctx context.Context, b Backup, observe func(arrived, total int64), conditions []fsm.Condition) (fsm.Answer, error) {
+func (r *Restorer) Restore(ctx context.Context, b Backup, observe func(arrived, total int64), conditions []protocol.Condition) (protocol.Answer, error) {
 	if err := r.Levels.Await(ctx, fsm.Backup{Lives: b.Lifetimes}.Level()); err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	step := r.Steps.Begin("measuring the backup to restore", progress.Bytes, 0)
 	defer step.End()
 	if err := r.checkFits(b); err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	total, err := b.WriteTo(step.Writer(&measurer{progress: observe, reported: time.Now()}))
 	if err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	// b must not be used after it is staged, so that its memory is free while the restore is applied.
 	origin := backupOrigin{b.Cluster, b.Time, b.Tree.Revision()}
@@ -57,17 +58,17 @@ func (r *Restorer) Restore(ctx context.Context, b Backup, observe func(arrived, 
 		return err
 	}, report)
 	if err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	step.Next("restoring the uploaded backup", progress.Uncounted, 0)
 	body, err := r.restoreCommand(origin, parts, conditions)
 	if err == nil {
-		err = r.Stager.Prepare(ctx, fsm.KindPrepareRestore, body, func() { report(total) })
+		err = r.Stager.Prepare(ctx, protocol.KindPrepareRestore, body, func() { report(total) })
 	}
 	if err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
-	return r.Stager.Commit(ctx, fsm.KindRestoreAt, body)
+	return r.Stager.Commit(ctx, protocol.KindRestoreAt, body)
 }
 
 // measuringInterval is how often a restore reports progress while it measures its backup.
@@ -112,11 +113,11 @@ type backupOrigin struct {
 	revision uint64
 }
 
-// restoreCommand returns the body of the fsm.KindRestoreAt that applies the staged backup b.
-func (r *Restorer) restoreCommand(b backupOrigin, parts fsm.Parts, conditions []fsm.Condition) ([]byte, error) {
+// restoreCommand returns the body of the protocol.KindRestoreAt that applies the staged backup b.
+func (r *Restorer) restoreCommand(b backupOrigin, parts protocol.Parts, conditions []protocol.Condition) ([]byte, error) {
 	// A cluster that replaces a lost one usually has the same name and ID, but its nodes
 	// were started after the backup was taken.
 	own := b.cluster == r.Cluster && b.time.After(r.Opened) && b.revision <= r.Applied.Tree().Revision()
-	point := fsm.RestorePoint{Floor: revisionFloor(time.Now(), b.time, b.revision), Foreign: !own}
-	return fsm.EncodeRestoreAt(parts, point, conditions)
+	point := protocol.RestorePoint{Floor: revisionFloor(time.Now(), b.time, b.revision), Foreign: !own}
+	return protocol.EncodeRestoreAt(parts, point, conditions)
 }

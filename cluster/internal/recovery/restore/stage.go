@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 const (
@@ -32,33 +32,33 @@ type Stager struct {
 	// Submit submits a write, with the idempotency key and the audit records of its context.
 	Submit SubmitFunc
 	// Rejection returns the cause for which a response rejects its command, or nil.
-	Rejection func(fsm.Answer) error
+	Rejection func(protocol.Answer) error
 }
 
 // SubmitFunc sends a command through the log, and waits for the state machine's response.
-type SubmitFunc func(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error)
+type SubmitFunc func(ctx context.Context, kind protocol.Kind, body []byte) (protocol.Answer, error)
 
 // Commit submits the command that applies the staged parts.
-func (s *Stager) Commit(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
+func (s *Stager) Commit(ctx context.Context, kind protocol.Kind, body []byte) (protocol.Answer, error) {
 	answer, err := s.Submit(ctx, kind, body)
 	return answer, cmp.Or(err, stagingError(answer))
 }
 
 // stagingError returns ErrConflict if the result shows that the staged parts were discarded.
-func stagingError(answer fsm.Answer) error {
-	if answer.Code == fsm.CodeNotFound && answer.At == 0 {
-		return fmt.Errorf("%w: another restore or large revert has superseded this one", fsm.ErrConflict)
+func stagingError(answer protocol.Answer) error {
+	if answer.Code == protocol.CodeNotFound && answer.At == 0 {
+		return fmt.Errorf("%w: another restore or large revert has superseded this one", protocol.ErrConflict)
 	}
 	return nil
 }
 
 // Stage uploads the output of write through the log to all members, and returns the reference to its parts.
-func (s *Stager) Stage(ctx context.Context, write func(io.Writer) error, progress func(int64)) (fsm.Parts, error) {
+func (s *Stager) Stage(ctx context.Context, write func(io.Writer) error, progress func(int64)) (protocol.Parts, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	u := &upload{
 		stager: s, ctx: ctx, cancel: cancel, progress: progress,
-		parts: fsm.Parts{Restore: rand.Uint64()},
+		parts: protocol.Parts{Restore: rand.Uint64()},
 		slots: make(chan struct{}, partsInFlight),
 	}
 	err := write(u)
@@ -77,7 +77,7 @@ type upload struct {
 	stager   *Stager
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
-	parts    fsm.Parts
+	parts    protocol.Parts
 	buffer   []byte
 	progress func(int64)
 
@@ -106,7 +106,7 @@ func (u *upload) Write(p []byte) (int, error) {
 
 // flush sends the buffer as the next part. The first part must be applied before any other is sent.
 func (u *upload) flush() error {
-	body, err := fsm.EncodePart(fsm.Part{Restore: u.parts.Restore, Number: u.parts.Count, Bytes: u.buffer})
+	body, err := protocol.EncodePart(protocol.Part{Restore: u.parts.Restore, Number: u.parts.Count, Bytes: u.buffer})
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (u *upload) flush() error {
 
 // send uploads one part, and cancels the whole upload if that fails.
 func (u *upload) send(body []byte, size int64) {
-	answer, err := u.stager.Send(u.ctx, fsm.KindStage, body)
+	answer, err := u.stager.Send(u.ctx, protocol.KindStage, body)
 	if err == nil {
 		err = stagingError(answer)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -13,7 +14,7 @@ import (
 // An item is bound if it has an owner or on-leave operations. The history has neither, so the caller chooses whether a
 // removed one comes back, as for a temporary item. Unlike a temporary item, a bound one does not stop a revert that removes it.
 
-// boundRemovedBy returns the bound items that a change has removed. Below fsm.BoundLevel, the history shows only those
+// boundRemovedBy returns the bound items that a change has removed. Below protocol.BoundLevel, the history shows only those
 // that went with their owner.
 func boundRemovedBy(step history.Step) []tree.Path {
 	paths := slices.Clip(step.AllBound())
@@ -51,7 +52,7 @@ func (l *lostRecipes) withoutBound(past *tree.Edit, removed map[string]tree.Path
 
 // isOwn reports whether gstate itself has bound the item at path, as a part of a recipe or of a CouchDB database.
 func (l *lostRecipes) isOwn(path tree.Path) bool {
-	isPart := func(d fsm.Declaration) bool {
+	isPart := func(d protocol.Declaration) bool {
 		return hasParts(d) && len(d.Path) < len(path) && ownsKey(d, path[len(d.Path)])
 	}
 	for n := range path {

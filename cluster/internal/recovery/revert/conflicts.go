@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -15,10 +16,10 @@ import (
 // on the absence of new data. DESIGN.md lists what those conditions cannot detect.
 
 // maxGuards and maxGuardBytes bound those conditions, which must fit in one command.
-const maxGuards, maxGuardBytes = fsm.MaxOperations / 2, 256 << 10
+const maxGuards, maxGuardBytes = protocol.MaxOperations / 2, 256 << 10
 
 // Guards returns the conditions under which the plan may be applied. It blocks for a linearizable read.
-func (p *Plan) Guards(ctx context.Context) ([]fsm.Condition, error) {
+func (p *Plan) Guards(ctx context.Context) ([]protocol.Condition, error) {
 	_, err := p.reverter.Read(ctx)
 	if err != nil {
 		return nil, err
@@ -26,9 +27,9 @@ func (p *Plan) Guards(ctx context.Context) ([]fsm.Condition, error) {
 	return p.guardsIn(p.reverter.Applied.State()), nil
 }
 
-func (p *Plan) guardsIn(state fsm.State) []fsm.Condition {
+func (p *Plan) guardsIn(state fsm.State) []protocol.Condition {
 	active := p.activeRecipes(&state)
-	whole := []fsm.Condition{p.unchanged(p.Path)}
+	whole := []protocol.Condition{p.unchanged(p.Path)}
 	if len(active.byPath) == 0 {
 		return whole
 	}
@@ -38,9 +39,9 @@ func (p *Plan) guardsIn(state fsm.State) []fsm.Condition {
 			return whole
 		}
 	}
-	guards, guarded, bytes := []fsm.Condition{{Kind: fsm.CondExists}}, pathSet{}, 0 // a command must not be empty
-	if state.Level >= fsm.NoNewDataLevel && !active.hasLetters {
-		guards[0] = fsm.Condition{Kind: fsm.CondNoNewData, Path: p.Path, Revision: state.Tree.Revision()}
+	guards, guarded, bytes := []protocol.Condition{{Kind: protocol.CondExists}}, pathSet{}, 0 // a command must not be empty
+	if state.Level >= protocol.NoNewDataLevel && !active.hasLetters {
+		guards[0] = protocol.Condition{Kind: protocol.CondNoNewData, Path: p.Path, Revision: state.Tree.Revision()}
 	}
 	guard := func(at tree.Path) bool {
 		n, item := len(p.Path), p.Old
@@ -86,20 +87,20 @@ func (a activeRecipes) visitData(path tree.Path, item tree.Item, visit func(tree
 }
 
 // unchanged returns the condition that an item at or below the plan's path is still as planned.
-func (p *Plan) unchanged(at tree.Path) fsm.Condition {
+func (p *Plan) unchanged(at tree.Path) protocol.Condition {
 	item := p.Old
 	for _, key := range at[len(p.Path):] {
 		item, _ = item.Child(key)
 	}
 	if !item.Exists() {
-		return fsm.Condition{Kind: fsm.CondMissing, Path: slices.Clone(at)}
+		return protocol.Condition{Kind: protocol.CondMissing, Path: slices.Clone(at)}
 	}
-	return fsm.Condition{Kind: fsm.CondUnmodified, Path: slices.Clone(at), Revision: p.Revision}
+	return protocol.Condition{Kind: protocol.CondUnmodified, Path: slices.Clone(at), Revision: p.Revision}
 }
 
 // activeRecipes has the recipes that may write below the path of a revert.
 type activeRecipes struct {
-	byPath map[string]fsm.Declaration
+	byPath map[string]protocol.Declaration
 	// above has the paths of the recipes, of their parts, and of all their ancestors.
 	above pathSet
 	// temporary has the temporary items of the plan and of the present.
@@ -110,9 +111,9 @@ type activeRecipes struct {
 }
 
 func (p *Plan) activeRecipes(state *fsm.State) activeRecipes {
-	a := activeRecipes{byPath: map[string]fsm.Declaration{}, above: pathSet{}}
+	a := activeRecipes{byPath: map[string]protocol.Declaration{}, above: pathSet{}}
 	for _, d := range slices.AppendSeq(slices.Clip(p.recipes), state.Declarations(fsm.DeclarationFilter{Prefix: p.Path})) {
-		if d.Class == fsm.ClassData || len(d.Path) <= len(p.Path) {
+		if d.Class == protocol.ClassData || len(d.Path) <= len(p.Path) {
 			continue
 		}
 		a.byPath[d.Path.String()] = d
@@ -138,7 +139,7 @@ func (a activeRecipes) explain(path tree.Path, item tree.Item) bool {
 	}
 	for n := len(path); n > 0; n-- {
 		d := a.byPath[path[:n].String()]
-		if d.Class == fsm.ClassSequence || d.Class == fsm.ClassLive && a.temporary.covers(path) || n < len(path) && ownsKey(d, path[n]) {
+		if d.Class == protocol.ClassSequence || d.Class == protocol.ClassLive && a.temporary.covers(path) || n < len(path) && ownsKey(d, path[n]) {
 			return true
 		}
 	}

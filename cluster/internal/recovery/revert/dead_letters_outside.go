@@ -7,7 +7,7 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -18,10 +18,10 @@ import (
 // outsideWrite is what a revert does at or below one path of Plan.Elsewhere.
 type outsideWrite struct {
 	path       tree.Path
-	operations []fsm.Operation
+	operations []protocol.Operation
 }
 
-func (p *Plan) addOutside(path tree.Path, operations ...fsm.Operation) {
+func (p *Plan) addOutside(path tree.Path, operations ...protocol.Operation) {
 	if len(operations) > 0 {
 		p.Elsewhere, p.outside = append(p.Elsewhere, path), append(p.outside, outsideWrite{path, operations})
 	}
@@ -29,7 +29,7 @@ func (p *Plan) addOutside(path tree.Path, operations ...fsm.Operation) {
 
 // outsideOperations returns the operations for the paths that the caller has left in Elsewhere, and an
 // estimate of the memory that they add.
-func (p *Plan) outsideOperations() (operations []fsm.Operation, growth uint64) {
+func (p *Plan) outsideOperations() (operations []protocol.Operation, growth uint64) {
 	allowed, added := newPathSet(p.Elsewhere), tree.New().Edit()
 	for _, w := range p.outside {
 		if allowed.has(w.path) {
@@ -37,7 +37,7 @@ func (p *Plan) outsideOperations() (operations []fsm.Operation, growth uint64) {
 		}
 	}
 	for _, o := range operations {
-		if o.Kind == fsm.OpInsert || o.Kind == fsm.OpReplace {
+		if o.Kind == protocol.OpInsert || o.Kind == protocol.OpReplace {
 			_ = added.Set(o.Path, o.Value) // a tree has had this item
 			item, _ := added.Get(o.Path)
 			growth += uint64(item.Memory())
@@ -47,17 +47,17 @@ func (p *Plan) outsideOperations() (operations []fsm.Operation, growth uint64) {
 }
 
 // submitOutside follows a prepared revert, which can change only its own path.
-func (p *Plan) submitOutside(ctx context.Context, reverted fsm.Answer) (fsm.Answer, error) {
+func (p *Plan) submitOutside(ctx context.Context, reverted protocol.Answer) (protocol.Answer, error) {
 	operations, growth := p.outsideOperations()
 	if len(operations) == 0 {
 		return reverted, nil
 	}
-	answer, err := p.reverter.submitStaged(ctx, fsm.Transaction{Operations: operations}, growth)
+	answer, err := p.reverter.submitStaged(ctx, protocol.Transaction{Operations: operations}, growth)
 	if err == nil {
 		err = answer.Code.Err()
 	}
 	if err != nil { // any other error would mean that nothing was applied
-		return fsm.Answer{}, fmt.Errorf("%w: revision %d has reverted the path, but the write to %v has failed, so check the dead letters there: %v",
+		return protocol.Answer{}, fmt.Errorf("%w: revision %d has reverted the path, but the write to %v has failed, so check the dead letters there: %v",
 			errs.ErrOutcomeUnknown, reverted.Revision, p.Elsewhere, err)
 	}
 	return answer, nil
@@ -79,21 +79,21 @@ func (p *Plan) rewindLetters(ctx context.Context, session *history.Session, now 
 	past := draft.Extract(p.Past)
 	own := func(letter tree.Item) bool { return len(p.Path) > 0 && owned.QueueOf(letter).Equal(p.Path) }
 	for _, store := range stores {
-		var operations []fsm.Operation
+		var operations []protocol.Operation
 		old, _ := past.Get(store)
 		current, _ := now.Get(store)
 		if slices.ContainsFunc(returning, store.Equal) && takesChildren(now, store) {
 			for key, letter := range old.Children() {
 				if other, exists := current.Child(key); own(letter) && !exists {
-					operations = append(operations, fsm.Operation{Kind: fsm.OpInsert, Path: store.Child(key), Value: letter.Value()})
+					operations = append(operations, protocol.Operation{Kind: protocol.OpInsert, Path: store.Child(key), Value: letter.Value()})
 				} else if own(letter) && own(other) && !letter.Value().Equal(other.Value()) {
-					operations = append(operations, fsm.Operation{Kind: fsm.OpReplace, Path: store.Child(key), Value: letter.Value()})
+					operations = append(operations, protocol.Operation{Kind: protocol.OpReplace, Path: store.Child(key), Value: letter.Value()})
 				}
 			}
 		}
 		for key, letter := range current.Children() {
 			if _, existed := old.Child(key); own(letter) && !existed {
-				operations = append(operations, fsm.Operation{Kind: fsm.OpDelete, Path: store.Child(key)})
+				operations = append(operations, protocol.Operation{Kind: protocol.OpDelete, Path: store.Child(key)})
 			}
 		}
 		p.addOutside(store, operations...)
@@ -116,21 +116,21 @@ func (p *Plan) pointToLetters(w *recipeWork) {
 		if _, occupied := w.state.Tree.Get(pointer); occupied || !takesChildren(w.state.Tree, queue) {
 			return
 		}
-		operations := []fsm.Operation{
-			{Kind: fsm.OpInsert, Path: pointer, Value: tree.StringValue(store.String())},
-			{Kind: fsm.OpKeepWhile, Path: pointer, Keeper: store},
+		operations := []protocol.Operation{
+			{Kind: protocol.OpInsert, Path: pointer, Value: tree.StringValue(store.String())},
+			{Kind: protocol.OpKeepWhile, Path: pointer, Keeper: store},
 		}
 		if !exists && w.lostPointer.has(queue) {
-			cleanup := fsm.Operation{Kind: fsm.OpDeleteWhenEmpty, Path: queue}
-			p.addOutside(queue, append(operations, cleanup, fsm.Declare{Declaration: queueAt(queue), Optional: true}.Operation())...)
+			cleanup := protocol.Operation{Kind: protocol.OpDeleteWhenEmpty, Path: queue}
+			p.addOutside(queue, append(operations, cleanup, protocol.Declare{Declaration: queueAt(queue), Optional: true}.Operation())...)
 		} else if d, _ := w.state.Declared(queue); owned.CompareDeclarations(d, queueAt(queue)) == 0 && !slices.ContainsFunc(owned.Stores(item), store.Equal) {
 			p.addOutside(queue, operations...)
 		}
 	})
 }
 
-func queueAt(path tree.Path) fsm.Declaration {
-	return fsm.Declaration{Path: path, Kind: "queue", Class: fsm.ClassProgress}
+func queueAt(path tree.Path) protocol.Declaration {
+	return protocol.Declaration{Path: path, Kind: "queue", Class: protocol.ClassProgress}
 }
 
 // takesChildren reports whether a child can be inserted at path without displacing data.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"example.com/gstate/cluster/internal/reads/history"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -26,7 +26,7 @@ func (p *Plan) checkElements(ctx context.Context, session *history.Session, now 
 			after, _ := step.After.Get(p.Path[:n])
 			if displaces(before, after, index, occupied) {
 				refusal = fmt.Errorf("%w: revision %d has moved or removed the element at index %s; revert the whole array %v",
-					fsm.ErrWrongKind, step.Revision, index, p.Path[:n])
+					protocol.ErrWrongKind, step.Revision, index, p.Path[:n])
 			}
 			return refusal == nil
 		})

@@ -3,34 +3,34 @@ package revert
 import (
 	"iter"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // operations returns an iterator over the operations that turn Old into New. It holds one at a time.
-func (p *Plan) operations() iter.Seq[fsm.Operation] {
-	return func(yield func(fsm.Operation) bool) {
+func (p *Plan) operations() iter.Seq[protocol.Operation] {
+	return func(yield func(protocol.Operation) bool) {
 		for change := range tree.DiffWrites(p.Old, p.New, p.Path) {
 			var more bool
 			switch {
 			case !change.New.Exists():
-				more = yield(fsm.Operation{Kind: fsm.OpDelete, Path: change.Path})
+				more = yield(protocol.Operation{Kind: protocol.OpDelete, Path: change.Path})
 			case !change.Old.Exists(): // unlike a put, an insert does not overwrite a leaf above the item
-				more = p.yieldPieces(yield, fsm.OpInsert, change.Path, change.New)
+				more = p.yieldPieces(yield, protocol.OpInsert, change.Path, change.New)
 			default:
-				more = p.yieldPieces(yield, fsm.OpPut, change.Path, change.New)
+				more = p.yieldPieces(yield, protocol.OpPut, change.Path, change.New)
 			}
 			if !more {
 				return
 			}
 		}
 		for _, d := range p.declare {
-			if !yield(fsm.Declare{Declaration: d, Optional: true}.Operation()) {
+			if !yield(protocol.Declare{Declaration: d, Optional: true}.Operation()) {
 				return
 			}
 		}
 		for _, at := range p.persist {
-			if !yield(fsm.Operation{Kind: fsm.OpPersist, Path: at}) {
+			if !yield(protocol.Operation{Kind: protocol.OpPersist, Path: at}) {
 				return
 			}
 		}
@@ -43,22 +43,22 @@ const pieceBytes = 256 << 10
 
 // yieldPieces yields the operations that write item to path, and returns false if yield has. The first
 // operation has the given kind.
-func (p *Plan) yieldPieces(yield func(fsm.Operation) bool, kind fsm.OperationKind, path tree.Path, item tree.Item) bool {
+func (p *Plan) yieldPieces(yield func(protocol.Operation) bool, kind protocol.OperationKind, path tree.Path, item tree.Item) bool {
 	if item.IsLeaf() || item.Memory() <= pieceBytes {
-		return yield(fsm.Operation{Kind: kind, Path: path, Value: item.Value()})
+		return yield(protocol.Operation{Kind: kind, Path: path, Value: item.Value()})
 	}
-	if !yield(fsm.Operation{Kind: kind, Path: path, Value: p.skeleton(path, item)}) {
+	if !yield(protocol.Operation{Kind: kind, Path: path, Value: p.skeleton(path, item)}) {
 		return false
 	}
 	piece, bytes, left := make(map[string]tree.Value), int64(0), item.Len()
 	for key, child := range item.Children() {
 		if left--; child.Memory() <= pieceBytes {
 			piece[key], bytes = child.Value(), bytes+child.Memory()
-		} else if !p.yieldPieces(yield, fsm.OpPut, path.Child(key), child) {
+		} else if !p.yieldPieces(yield, protocol.OpPut, path.Child(key), child) {
 			return false
 		}
 		if bytes > pieceBytes || left == 0 {
-			if !yield(fsm.Operation{Kind: fsm.OpSet, Path: path, Value: tree.ObjectValue(piece)}) {
+			if !yield(protocol.Operation{Kind: protocol.OpSet, Path: path, Value: tree.ObjectValue(piece)}) {
 				return false
 			}
 			piece, bytes = make(map[string]tree.Value), 0

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -41,7 +42,7 @@ type Plan struct {
 	Revision                   uint64
 	Old, New                   tree.Item
 	Skipped, Persisted, Leased int
-	Kept                       []fsm.Declaration
+	Kept                       []protocol.Declaration
 	Elsewhere, Temporary       []tree.Path
 
 	reverter *Reverter
@@ -49,14 +50,14 @@ type Plan struct {
 	persist []tree.Path
 	target  *tree.Tree
 	// declare lists the recipes that come back, and recipes all that have existed since the earlier revision.
-	declare, recipes []fsm.Declaration
+	declare, recipes []protocol.Declaration
 	// kept and obstacle are Temporary and Obstacle of the fsm.RevertTarget.
 	kept     []tree.Path
 	obstacle error
 	outside  []outsideWrite
 }
 
-// Plan plans the revert of a valid path from the node's local state, which must have reached [fsm.MinLevel].
+// Plan plans the revert of a valid path from the node's local state, which must have reached [protocol.MinLevel].
 // With keep, the plan brings back the items in Temporary.
 func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64, keep bool) (*Plan, error) {
 	state := r.Applied.State()
@@ -68,7 +69,7 @@ func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64, ke
 	defer session.End()
 	recipes := &lostRecipes{
 		state: &state, path: path, revision: revision, destroyed: map[string]destroyedUnit{}, lostPointer: pathSet{}, restored: map[unitID]restoredUnit{},
-		seen: map[string]fsm.Declaration{}, byPath: map[string]lostRecipe{},
+		seen: map[string]protocol.Declaration{}, byPath: map[string]lostRecipe{},
 	}
 	lifetimes, err := readLifetimes(ctx, session, recipes.note, path, revision, plan.Revision)
 	if err != nil {
@@ -185,7 +186,7 @@ func readLifetimes(ctx context.Context, session *history.Session, note func(hist
 		for change := range tree.DiffValues(old, next, path) {
 			if existed(change.Old) && (!change.New.Exists() || change.Old.Len() > 0) {
 				unknown = fmt.Errorf("%w: revision %d removed %v before feature level %d, so it may have been a lock; read the past item and write it",
-					errs.ErrCompacted, step.Revision, change.Path, fsm.StampLevel)
+					errs.ErrCompacted, step.Revision, change.Path, protocol.StampLevel)
 			}
 		}
 		return unknown == nil

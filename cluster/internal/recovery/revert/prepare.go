@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 const (
@@ -16,12 +16,12 @@ const (
 )
 
 // submitPrepared stages the revert, has all nodes build the new item in the background, and then applies it.
-func (p *Plan) submitPrepared(ctx context.Context, growth uint64, conditions []fsm.Condition) (fsm.Answer, error) {
+func (p *Plan) submitPrepared(ctx context.Context, growth uint64, conditions []protocol.Condition) (protocol.Answer, error) {
 	r := p.reverter
 	began := r.Applied.Tree().Revision()
-	parts, err := r.Stager.Stage(ctx, func(w io.Writer) error { return fsm.WriteRevert(w, p.Path, p.operations()) }, func(int64) {})
+	parts, err := r.Stager.Stage(ctx, func(w io.Writer) error { return protocol.WriteRevert(w, p.Path, p.operations()) }, func(int64) {})
 	if err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	// The items are built for one revision, which other writers must not reach first. Without other writers
 	// that is the next one, so that the revert skips none.
@@ -31,12 +31,12 @@ func (p *Plan) submitPrepared(ctx context.Context, growth uint64, conditions []f
 		if revision > began {
 			margin = marginFactor*(revision-began) + minMargin
 		}
-		floor := min(revision+margin+1, fsm.MaxRestoreFloor)
-		if body, err = fsm.EncodeRevert(fsm.Revert{Path: p.Path, Parts: parts, Floor: floor, Memory: growth}, conditions); err == nil {
-			err = r.Stager.Prepare(ctx, fsm.KindPrepareRevert, body, func() {})
+		floor := min(revision+margin+1, protocol.MaxRestoreFloor)
+		if body, err = protocol.EncodeRevert(protocol.Revert{Path: p.Path, Parts: parts, Floor: floor, Memory: growth}, conditions); err == nil {
+			err = r.Stager.Prepare(ctx, protocol.KindPrepareRevert, body, func() {})
 		}
 		if err != nil {
-			return fsm.Answer{}, err
+			return protocol.Answer{}, err
 		}
 		// Some of the margin must remain for the writes in flight.
 		if state := r.Applied.State(); state.Tree.Revision() <= revision+margin/4*3 || state.Preparation == nil {
@@ -44,7 +44,7 @@ func (p *Plan) submitPrepared(ctx context.Context, growth uint64, conditions []f
 		}
 	}
 	if err := p.checkNewLeases(ctx); err != nil {
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
-	return r.Stager.Commit(ctx, fsm.KindRevert, body)
+	return r.Stager.Commit(ctx, protocol.KindRevert, body)
 }

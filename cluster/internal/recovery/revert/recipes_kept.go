@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -21,7 +22,7 @@ type recipeWork struct {
 	path     tree.Path
 	revision uint64
 	// former lists the removed recipes that existed at the revision.
-	former []fsm.Declaration
+	former []protocol.Declaration
 	// destroyed has the last loss of each task or other unit, under the text of its path.
 	destroyed map[string]destroyedUnit
 	// restored has the units that a restore has added to a queue, unless an earlier change had removed them.
@@ -39,27 +40,27 @@ type destroyedUnit struct {
 	value    tree.Value
 	revision uint64
 	// recipe is zero for a dead letter outside its queue.
-	recipe fsm.Declaration
+	recipe protocol.Declaration
 }
 
 // hasParts reports whether d has the fixed keys of a built-in recipe. With another class, it is a user's recipe of the same name.
-func hasParts(d fsm.Declaration) bool {
-	return owned.HasParts(d.Kind) && owned.RecordsProgress(d.Kind) == (d.Class == fsm.ClassProgress)
+func hasParts(d protocol.Declaration) bool {
+	return owned.HasParts(d.Kind) && owned.RecordsProgress(d.Kind) == (d.Class == protocol.ClassProgress)
 }
 
 // ownsKey reports whether a child belongs to a recipe even if it is permanent. A user's recipe that records progress
 // owns all its children, because nothing says otherwise.
-func ownsKey(d fsm.Declaration, key string) bool {
+func ownsKey(d protocol.Declaration, key string) bool {
 	if hasParts(d) {
-		return (d.Class == fsm.ClassProgress || d.Class == fsm.ClassLive) && owned.IsPart(d.Kind, key)
+		return (d.Class == protocol.ClassProgress || d.Class == protocol.ClassLive) && owned.IsPart(d.Kind, key)
 	}
-	return d.Class == fsm.ClassProgress
+	return d.Class == protocol.ClassProgress
 }
 
 // partsOf returns the paths of what d owns in item, which is at its path.
-func partsOf(d fsm.Declaration, item tree.Item) (parts []tree.Path) {
+func partsOf(d protocol.Declaration, item tree.Item) (parts []tree.Path) {
 	if !hasParts(d) {
-		if d.Class == fsm.ClassProgress && item.Exists() {
+		if d.Class == protocol.ClassProgress && item.Exists() {
 			return []tree.Path{d.Path}
 		}
 		return nil
@@ -87,7 +88,7 @@ func (w *recipeWork) note(step history.Step) {
 	var temporary pathSet
 	for _, d := range step.Effects().Recipes {
 		item, exists := step.Before.Get(d.Path)
-		if !exists || d.Class != fsm.ClassProgress || !w.isBelow(d.Path) {
+		if !exists || d.Class != protocol.ClassProgress || !w.isBelow(d.Path) {
 			continue
 		}
 		if item.Created() <= w.revision {
@@ -165,7 +166,7 @@ func (w *recipeWork) diff(from, to *tree.Tree) func(func(tree.Change) bool) {
 }
 
 // replacePast removes the recipes' own items from past, and adds the destroyed ones. It returns the recipes of those.
-func (w *recipeWork) replacePast(past *tree.Edit) (revived []fsm.Declaration) {
+func (w *recipeWork) replacePast(past *tree.Edit) (revived []protocol.Declaration) {
 	recipes, outdated := w.former, w.finished
 	for d := range w.state.Declarations(fsm.DeclarationFilter{Prefix: w.path}) {
 		// An item that was overwritten with a leaf has no work left to keep.
@@ -236,7 +237,7 @@ func (w *recipeWork) keepCurrent(target *fsm.RevertTarget, past *tree.Tree) {
 		for _, at := range parts {
 			target.Obstacle = cmp.Or(target.Obstacle, state.Keep(edit, d, at))
 		}
-		if d.Class == fsm.ClassLive {
+		if d.Class == protocol.ClassLive {
 			parts = append(parts, w.state.Temporary(d.Path)...)
 		}
 		if slices.ContainsFunc(append(parts, partsOf(d, old)...), changed) {
@@ -250,5 +251,5 @@ func (w *recipeWork) keepCurrent(target *fsm.RevertTarget, past *tree.Tree) {
 		}
 	})
 	slices.SortFunc(target.Kept, owned.CompareDeclarations)
-	target.Tree, target.Kept = edit.Tree(), slices.CompactFunc(target.Kept, func(a, b fsm.Declaration) bool { return owned.CompareDeclarations(a, b) == 0 })
+	target.Tree, target.Kept = edit.Tree(), slices.CompactFunc(target.Kept, func(a, b protocol.Declaration) bool { return owned.CompareDeclarations(a, b) == 0 })
 }

@@ -6,6 +6,7 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -14,13 +15,13 @@ import (
 type lostRecipes struct {
 	recipeWork
 	// seen has the latest recipe at each path. It may be about to return.
-	seen map[string]fsm.Declaration
+	seen map[string]protocol.Declaration
 	// byPath has the earliest recipe at each path, under the text of that path.
 	byPath map[string]lostRecipe
 }
 
 type lostRecipe struct {
-	fsm.Declaration
+	protocol.Declaration
 	// highest is the highest number that a sequence had when it was removed or overwritten.
 	highest int64
 	// inPast reports that the past item at the path is known to be this recipe.
@@ -46,15 +47,15 @@ func (l *lostRecipes) note(step history.Step) {
 			l.seen[d.Path.String()] = d
 		}
 		switch existed := item.Created() <= l.revision; {
-		case d.Class == fsm.ClassSequence:
+		case d.Class == protocol.ClassSequence:
 			// A later sequence that has expired with its ancestor must not bring that ancestor back.
 			if key := d.Path.String(); item.Kind() == tree.Int && (existed || written || step.Reasons.Has(fsm.ReasonRestore)) {
 				l.byPath[key] = lostRecipe{Declaration: d, highest: max(l.byPath[key].highest, item.Value().Int())}
 			}
 		case existed:
 			// A live recipe does not come back, because its entries do not.
-			l.byPath[d.Path.String()] = lostRecipe{Declaration: d, inPast: d.Class != fsm.ClassLive,
-				drained: d.Class == fsm.ClassProgress && written && len(partsOf(d, item)) == item.Len()}
+			l.byPath[d.Path.String()] = lostRecipe{Declaration: d, inPast: d.Class != protocol.ClassLive,
+				drained: d.Class == protocol.ClassProgress && written && len(partsOf(d, item)) == item.Len()}
 		}
 	}
 }
@@ -63,7 +64,7 @@ func (l *lostRecipes) note(step history.Step) {
 // Such a change lists the path as temporary, although it had no lease.
 func emptiesRecipe(step history.Step, path tree.Path) bool {
 	return (step.Reasons.Has(fsm.ReasonWrite) || step.Reasons.Has(fsm.ReasonTransaction)) &&
-		slices.ContainsFunc(step.Effects().Recipes, func(d fsm.Declaration) bool { return d.Class == fsm.ClassProgress && d.Path.Equal(path) }) &&
+		slices.ContainsFunc(step.Effects().Recipes, func(d protocol.Declaration) bool { return d.Class == protocol.ClassProgress && d.Path.Equal(path) }) &&
 		slices.ContainsFunc(step.WrittenPaths(), func(at tree.Path) bool { return len(at) > len(path) && at.HasPrefix(path) })
 }
 
@@ -71,7 +72,7 @@ func emptiesRecipe(step history.Step, path tree.Path) bool {
 func (l *lostRecipes) raiseSequences(past *tree.Edit) {
 	for _, key := range slices.Sorted(maps.Keys(l.byPath)) {
 		r := l.byPath[key]
-		if r.Class != fsm.ClassSequence || !r.Path.HasPrefix(l.path) {
+		if r.Class != protocol.ClassSequence || !r.Path.HasPrefix(l.path) {
 			continue
 		}
 		if old, _ := past.Get(r.Path); old.Kind() == tree.Int {
@@ -86,7 +87,7 @@ func (l *lostRecipes) raiseSequences(past *tree.Edit) {
 
 // vacant reports whether a sequence can be added to past without displacing past data, a current container or
 // another recipe.
-func (l *lostRecipes) vacant(past *tree.Edit, d fsm.Declaration) bool {
+func (l *lostRecipes) vacant(past *tree.Edit, d protocol.Declaration) bool {
 	for n := max(len(l.path), 1); n <= len(d.Path); n++ {
 		if item, exists := past.Get(d.Path[:n]); exists && item.Kind() != tree.Null && (n == len(d.Path) || item.Kind() != tree.Object) {
 			return false
@@ -120,7 +121,7 @@ func (l *lostRecipes) removeRemains(past *tree.Edit, skipped tree.Path) {
 		return
 	}
 	l.removeEmptyAbove(past, skipped)
-	if lost && r.Class == fsm.ClassLive && len(r.Path) > len(l.path) {
+	if lost && r.Class == protocol.ClassLive && len(r.Path) > len(l.path) {
 		item, _ := past.Get(r.Path)
 		for _, at := range partsOf(r.Declaration, item) {
 			_ = past.Delete(at) // the path is valid
@@ -132,7 +133,7 @@ func (l *lostRecipes) removeRemains(past *tree.Edit, skipped tree.Path) {
 // covering returns the recipe at or above path.
 func (l *lostRecipes) covering(path tree.Path) (lostRecipe, bool) {
 	for n := len(path); n > 0 && len(l.byPath) > 0; n-- {
-		if r, lost := l.byPath[path[:n].String()]; lost && r.Class != fsm.ClassSequence {
+		if r, lost := l.byPath[path[:n].String()]; lost && r.Class != protocol.ClassSequence {
 			return r, true
 		}
 	}
@@ -140,11 +141,11 @@ func (l *lostRecipes) covering(path tree.Path) (lostRecipe, bool) {
 }
 
 // returning returns the recipes that target has, and that are no longer declared.
-func (l *lostRecipes) returning(target *tree.Tree) (recipes []fsm.Declaration) {
+func (l *lostRecipes) returning(target *tree.Tree) (recipes []protocol.Declaration) {
 	for _, key := range slices.Sorted(maps.Keys(l.byPath)) {
 		r := l.byPath[key]
 		item, exists := target.Get(r.Path)
-		exists = exists && (r.Class != fsm.ClassProgress || len(partsOf(r.Declaration, item)) > 0)
+		exists = exists && (r.Class != protocol.ClassProgress || len(partsOf(r.Declaration, item)) > 0)
 		if now, _ := l.state.Declared(r.Path); r.inPast && exists && !now.Path.Equal(r.Path) && r.Path.HasPrefix(l.path) {
 			recipes = append(recipes, r.Declaration)
 		}

@@ -4,6 +4,7 @@ import (
 	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -31,10 +32,10 @@ var restoredParts = map[string]bool{
 	queuelayout.Unique: false, queuelayout.Times: false,
 }
 
-func isQueue(d fsm.Declaration) bool { return d.Kind == queuelayout.Kind && hasParts(d) }
+func isQueue(d protocol.Declaration) bool { return d.Kind == queuelayout.Kind && hasParts(d) }
 
 // idOf identifies the unit at a path below the recipe d. The result is zero unless d is a queue.
-func idOf(d fsm.Declaration, at tree.Path) unitID {
+func idOf(d protocol.Declaration, at tree.Path) unitID {
 	if !isQueue(d) {
 		return unitID{}
 	}
@@ -46,7 +47,7 @@ func idOf(d fsm.Declaration, at tree.Path) unitID {
 }
 
 // visitUnits visits the units that t has in the restoredParts of d, if d is a queue below the reverted path.
-func (w *recipeWork) visitUnits(t *tree.Tree, d fsm.Declaration, visit func(at tree.Path)) {
+func (w *recipeWork) visitUnits(t *tree.Tree, d protocol.Declaration, visit func(at tree.Path)) {
 	if !isQueue(d) || !w.isBelow(d.Path) {
 		return
 	}
@@ -64,7 +65,7 @@ func (w *recipeWork) visitUnits(t *tree.Tree, d fsm.Declaration, visit func(at t
 }
 
 // noteRestored records the units that a restore has added to the given recipes. Later changes must come first.
-func (w *recipeWork) noteRestored(step history.Step, recipes []fsm.Declaration) {
+func (w *recipeWork) noteRestored(step history.Step, recipes []protocol.Declaration) {
 	for _, d := range recipes {
 		w.visitUnits(step.After, d, func(at tree.Path) {
 			if _, existed := step.Before.Get(at); !existed {
@@ -118,7 +119,7 @@ func (w *recipeWork) noteReturned(unit destroyedUnit) {
 }
 
 // isRestored reports whether the unit at a path below the recipe d exists only because of a restore.
-func (w *recipeWork) isRestored(d fsm.Declaration, at tree.Path) bool {
+func (w *recipeWork) isRestored(d protocol.Declaration, at tree.Path) bool {
 	r, ok := w.restored[idOf(d, at)]
 	return ok && (!r.moved || r.path.Equal(at))
 }

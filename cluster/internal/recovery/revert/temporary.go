@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // checkNewLeases fails if the plan removes an item that has become temporary since. A lease does not change
-// the item's revision, so no condition of the write detects that. From fsm.ProtectLevel on, the state machine
+// the item's revision, so no condition of the write detects that. From protocol.ProtectLevel on, the state machine
 // also refuses the write if the lease comes after this check.
 func (p *Plan) checkNewLeases(ctx context.Context) error {
 	if _, err := p.reverter.Read(ctx); err != nil {
@@ -22,7 +22,7 @@ func (p *Plan) checkNewLeases(ctx context.Context) error {
 			continue // a condition of the write detects that, if it matters
 		}
 		if _, stays := p.target.Get(at); !stays {
-			return fmt.Errorf("%w: %v has become leased or ephemeral since the revert was planned", fsm.ErrConflict, at)
+			return fmt.Errorf("%w: %v has become leased or ephemeral since the revert was planned", protocol.ErrConflict, at)
 		}
 	}
 	return nil
@@ -30,15 +30,15 @@ func (p *Plan) checkNewLeases(ctx context.Context) error {
 
 // protectAsPrepared gives operations the rules of a prepared revert, if level allows it, and returns them. They then
 // fail instead of removing a temporary item. An item that was permanent does not count as the entry of a recipe.
-func protectAsPrepared(operations []fsm.Operation, level fsm.Level) []fsm.Operation {
-	if level < fsm.ProtectLevel {
+func protectAsPrepared(operations []protocol.Operation, level protocol.Level) []protocol.Operation {
+	if level < protocol.ProtectLevel {
 		return operations
 	}
 	for i, o := range operations {
 		switch o.Kind {
-		case fsm.OpDelete, fsm.OpPut:
-			operations[i].Spares = fsm.SpareTemporary
-		case fsm.OpPersist:
+		case protocol.OpDelete, protocol.OpPut:
+			operations[i].Spares = protocol.SpareTemporary
+		case protocol.OpPersist:
 			operations[i].Protected = uint8(len(o.Path))
 		}
 	}

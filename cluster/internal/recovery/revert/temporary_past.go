@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -91,7 +92,7 @@ func (l *lostRecipes) isExempt(item removedItem) bool {
 	if item.ephemeral || ephemeralNow {
 		return true
 	}
-	owns := func(d fsm.Declaration) bool {
+	owns := func(d protocol.Declaration) bool {
 		return len(d.Path) == len(item.path) || !owned.HasParts(d.Kind) || owned.IsPart(d.Kind, item.path[len(d.Path)])
 	}
 	for n := len(item.path); n > 0; n-- {
@@ -111,5 +112,5 @@ func Undecided(temporary []tree.Path, advice string) error {
 	if len(temporary) > 1 {
 		items = fmt.Sprintf("%d items, such as %v, had a TTL, an owner or on-leave operations, and have", len(temporary), temporary[0])
 	}
-	return fmt.Errorf("%w: %s been removed since: %s", fsm.ErrWrongKind, items, advice)
+	return fmt.Errorf("%w: %s been removed since: %s", protocol.ErrWrongKind, items, advice)
 }

@@ -18,7 +18,7 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/appliedtest"
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -41,7 +41,7 @@ func sheddable(j *Job) context.Context {
 }
 
 func overwrite(log *appliedtest.Log, round, bytes int) {
-	log.Operate(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"text"}, Value: tree.StringValue(strings.Repeat(strconv.Itoa(round%10), bytes))})
+	log.Operate(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"text"}, Value: tree.StringValue(strings.Repeat(strconv.Itoa(round%10), bytes))})
 }
 
 func TestReadersOfOldTreesAreChargedOnceAndShed(t *testing.T) {
@@ -114,7 +114,7 @@ func TestOversizedStateReducesTheCapacity(t *testing.T) {
 func TestKeysAreChargedAndLeaveRoomForWork(t *testing.T) {
 	const capacity = 64 << 10
 	monitored(t, capacity, mib, func(t *testing.T, a *Account, log *appliedtest.Log) {
-		log.Entry(fsm.EncodeRaise(fsm.KnownLevel))
+		log.Entry(protocol.EncodeRaise(protocol.KnownLevel))
 		for _, keys := range []int{10, 300} {
 			for i := range keys {
 				storeKey(t, log, i)
@@ -195,7 +195,7 @@ func TestOldTreesMatchTheMeasuredHeap(t *testing.T) {
 func TestStagedRestoreTakesThePlaceOfTheOverdraft(t *testing.T) {
 	monitored(t, 3*mib, 2*mib, func(t *testing.T, a *Account, log *appliedtest.Log) {
 		overdrawn := sheddable(mustReserve(t, a.Begin(), 4*mib))
-		log.Entry(fsm.EncodeRaise(fsm.KnownLevel))
+		log.Entry(protocol.EncodeRaise(protocol.KnownLevel))
 		log.Stage(make([]byte, 100<<10))
 		if time.Sleep(time.Second); overdrawn.Err() == nil {
 			t.Errorf("the overdrawn job was not shed: %+v", a.Stats())
@@ -257,8 +257,8 @@ func TestSheddingLetsEquallySlowJobsFinish(t *testing.T) {
 // storeKey applies a command with the idempotency key of the given number.
 func storeKey(t *testing.T, log *appliedtest.Log, number int) {
 	t.Helper()
-	key := fsm.Key{ID: [16]byte{byte(number), byte(number >> 8)}, Earliest: math.MaxUint64, Capacity: fsm.MaxKeyBytes}
-	command, err := fsm.AppendKey(log.Command(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"a"}}), key)
+	key := protocol.Key{ID: [16]byte{byte(number), byte(number >> 8)}, Earliest: math.MaxUint64, Capacity: protocol.MaxKeyBytes}
+	command, err := protocol.AppendKey(log.Command(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"a"}}), key)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,27 +11,27 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/peertest"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
-func move(from, to string) []fsm.Operation {
-	return []fsm.Operation{{Kind: fsm.OpDelete, Path: tree.Path{from}}, set(to, 60)}
+func move(from, to string) []protocol.Operation {
+	return []protocol.Operation{{Kind: protocol.OpDelete, Path: tree.Path{from}}, set(to, 60)}
 }
 
 // The limit leaves room for only one item of the size of "old".
 func TestLimiterCreditsAnItemOnlyOnce(t *testing.T) {
-	const ok, full = fsm.CodeOK, fsm.CodeQuota
-	overwrite := []fsm.Operation{set("old", 60)}
+	const ok, full = protocol.CodeOK, protocol.CodeQuota
+	overwrite := []protocol.Operation{set("old", 60)}
 	for name, c := range map[string]struct {
-		writes [][]fsm.Operation
-		want   []fsm.Code
+		writes [][]protocol.Operation
+		want   []protocol.Code
 	}{
-		"overwrites":          {[][]fsm.Operation{overwrite, overwrite, overwrite}, []fsm.Code{ok, ok, ok}},
-		"two moves":           {[][]fsm.Operation{move("old", "one"), move("old", "two")}, []fsm.Code{ok, full}},
-		"a chain of moves":    {[][]fsm.Operation{move("old", "one"), move("one", "two")}, []fsm.Code{ok, ok}},
-		"move then overwrite": {[][]fsm.Operation{move("old", "one"), overwrite}, []fsm.Code{ok, full}},
-		"overwrite then move": {[][]fsm.Operation{overwrite, move("old", "one")}, []fsm.Code{ok, ok}},
+		"overwrites":          {[][]protocol.Operation{overwrite, overwrite, overwrite}, []protocol.Code{ok, ok, ok}},
+		"two moves":           {[][]protocol.Operation{move("old", "one"), move("old", "two")}, []protocol.Code{ok, full}},
+		"a chain of moves":    {[][]protocol.Operation{move("old", "one"), move("one", "two")}, []protocol.Code{ok, ok}},
+		"move then overwrite": {[][]protocol.Operation{move("old", "one"), overwrite}, []protocol.Code{ok, full}},
+		"overwrite then move": {[][]protocol.Operation{overwrite, move("old", "one")}, []protocol.Code{ok, ok}},
 	} {
 		for _, batched := range []bool{true, false} {
 			synctest.Test(t, func(t *testing.T) {
@@ -44,7 +44,7 @@ func TestLimiterCreditsAnItemOnlyOnce(t *testing.T) {
 				for i, operations := range c.writes {
 					commands = append(commands, command(uint64(2+i), operations...))
 				}
-				size, got := 1, make([]fsm.Code, len(commands))
+				size, got := 1, make([]protocol.Code, len(commands))
 				if batched {
 					size = len(commands)
 				}
@@ -91,12 +91,12 @@ func TestReservationOfAnotherWriteDoesNotRejectASpareOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New(t, "a")
 		limiter, command := newLimiter(t, n, n.Propose)
-		spare := fsm.Declare{Path: tree.Path{"ids"}, Kind: "ids", Class: fsm.ClassSequence, Need: fsm.NeedSpare}
+		spare := protocol.Declare{Path: tree.Path{"ids"}, Kind: "ids", Class: protocol.ClassSequence, Need: protocol.NeedSpare}
 		result, err := limiter.Propose(t.Context(), [][]byte{
 			command(2, set("old", 60)),
-			command(3, fsm.Operation{Kind: fsm.OpAdd, Path: spare.Path, Value: tree.IntValue(1)}, spare.Operation()),
+			command(3, protocol.Operation{Kind: protocol.OpAdd, Path: spare.Path, Value: tree.IntValue(1)}, spare.Operation()),
 		})
-		if err != nil || result.Answers[1].Code != fsm.CodeOK {
+		if err != nil || result.Answers[1].Code != protocol.CodeOK {
 			t.Errorf("got %+v, %v", result.Answers, err)
 		}
 	})

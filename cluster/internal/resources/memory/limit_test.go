@@ -16,44 +16,44 @@ import (
 	"example.com/gstate/cluster/internal/shared/peertest"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // set returns a write that takes about the given memory, which is estimated at 9/8 of the value.
-func set(key string, kilobytes int) fsm.Operation {
-	return fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{key}, Value: tree.BytesValue(make([]byte, kilobytes*1000*8/9))}
+func set(key string, kilobytes int) protocol.Operation {
+	return protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{key}, Value: tree.BytesValue(make([]byte, kilobytes*1000*8/9))}
 }
 
 // newLimiter returns the limiter of a leader whose state has 60 of at most 100 kB, and a function
 // that encodes the commands of the session which wrote that state.
-func newLimiter(t *testing.T, n *peertest.Node, next propose.Func) (*memory.Limiter, func(sequence uint64, operations ...fsm.Operation) []byte) {
+func newLimiter(t *testing.T, n *peertest.Node, next propose.Func) (*memory.Limiter, func(sequence uint64, operations ...protocol.Operation) []byte) {
 	session := n.Write(set("old", 60))
 	n.Elect("a")
 	usage := func() memory.Usage { return memory.Usage{State: n.Applied.State().Memory(), Limit: 100_000} }
-	return memory.NewLimiter(usage, n.Applied, n.Leaders, next), func(sequence uint64, operations ...fsm.Operation) []byte {
-		body, err := fsm.EncodeBody(fsm.Transaction{Operations: operations})
+	return memory.NewLimiter(usage, n.Applied, n.Leaders, next), func(sequence uint64, operations ...protocol.Operation) []byte {
+		body, err := protocol.EncodeBody(protocol.Transaction{Operations: operations})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return fsm.AppendCommand(nil, fsm.KindApply, fsm.Header{Session: session, Sequence: sequence, Floor: 1}, body)
+		return protocol.AppendCommand(nil, protocol.KindApply, protocol.Header{Session: session, Sequence: sequence, Floor: 1}, body)
 	}
 }
 
 func TestLimiterRejectsOnlyTheCommandsThatDoNotFit(t *testing.T) {
-	const ok, full = fsm.CodeOK, fsm.CodeQuota
-	lease := fsm.Operation{Kind: fsm.OpExpire, Value: tree.IntValue(1000)}
+	const ok, full = protocol.CodeOK, protocol.CodeQuota
+	lease := protocol.Operation{Kind: protocol.OpExpire, Value: tree.IntValue(1000)}
 	for _, c := range []struct {
 		name     string
 		sequence uint64
-		batch    [][]fsm.Operation
-		want     []fsm.Code
+		batch    [][]protocol.Operation
+		want     []protocol.Code
 	}{
-		{"batch", 2, [][]fsm.Operation{{set("a", 30)}, {set("b", 30)}, {set("c", 1)}}, []fsm.Code{ok, full, ok}},
-		{"overwrite", 2, [][]fsm.Operation{{set("old", 90)}}, []fsm.Code{ok}},
-		{"just over the limit", 2, [][]fsm.Operation{{set("a", 41)}}, []fsm.Code{full}},
-		{"a lease gives no room", 2, [][]fsm.Operation{{set("a", 41), lease}}, []fsm.Code{full}},
-		{"retry of a committed write", 1, [][]fsm.Operation{{set("a", 60)}}, []fsm.Code{ok}},
+		{"batch", 2, [][]protocol.Operation{{set("a", 30)}, {set("b", 30)}, {set("c", 1)}}, []protocol.Code{ok, full, ok}},
+		{"overwrite", 2, [][]protocol.Operation{{set("old", 90)}}, []protocol.Code{ok}},
+		{"just over the limit", 2, [][]protocol.Operation{{set("a", 41)}}, []protocol.Code{full}},
+		{"a lease gives no room", 2, [][]protocol.Operation{{set("a", 41), lease}}, []protocol.Code{full}},
+		{"retry of a committed write", 1, [][]protocol.Operation{{set("a", 60)}}, []protocol.Code{ok}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := peertest.New(t, "a")
@@ -63,7 +63,7 @@ func TestLimiterRejectsOnlyTheCommandsThatDoNotFit(t *testing.T) {
 				commands = append(commands, command(c.sequence+uint64(i), operations...))
 			}
 			result, err := limiter.Propose(t.Context(), commands)
-			if err != nil || !slices.EqualFunc(result.Answers, c.want, func(a fsm.Answer, code fsm.Code) bool { return a.Code == code }) {
+			if err != nil || !slices.EqualFunc(result.Answers, c.want, func(a protocol.Answer, code protocol.Code) bool { return a.Code == code }) {
 				t.Errorf("%s: results %+v, want codes %v; error %v", c.name, result.Answers, c.want, err)
 			}
 		})
@@ -71,11 +71,11 @@ func TestLimiterRejectsOnlyTheCommandsThatDoNotFit(t *testing.T) {
 }
 
 func TestLimiterWaitsForTheOutcomeOfWritesInFlight(t *testing.T) {
-	for outcome, want := range map[error]fsm.Code{nil: fsm.CodeQuota, errors.New("lost"): fsm.CodeOK} {
+	for outcome, want := range map[error]protocol.Code{nil: protocol.CodeQuota, errors.New("lost"): protocol.CodeOK} {
 		synctest.Test(t, func(t *testing.T) {
 			n := peertest.New(t, "a")
 			limiter, command := newLimiter(t, n, func(ctx context.Context, commands [][]byte) (propose.Result, error) {
-				if first, _ := fsm.DecodeCommand(commands[0]); first.Header.Sequence == 2 {
+				if first, _ := protocol.DecodeCommand(commands[0]); first.Header.Sequence == 2 {
 					if time.Sleep(time.Second); outcome != nil {
 						return propose.Result{}, outcome
 					}

@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
 )
@@ -43,8 +44,8 @@ type Usage struct {
 }
 
 // Full returns the error for a write that would grow the state to the given size.
-func (u Usage) Full(would int64) *fsm.QuotaError {
-	return &fsm.QuotaError{What: fsm.QuotaMemory, Would: uint64(would), Limit: uint64(u.Limit), Member: u.LimitedBy}
+func (u Usage) Full(would int64) *protocol.QuotaError {
+	return &protocol.QuotaError{What: protocol.QuotaMemory, Would: uint64(would), Limit: uint64(u.Limit), Member: u.LimitedBy}
 }
 
 // Headroom is how far a restore may exceed Limit, so that a full cluster's backup fits.

@@ -8,7 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/peertest"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // About 39 kB are free, which is less than four wide records would add by unpacking.
@@ -23,7 +23,7 @@ func TestSmallWritesShareABatchNearTheLimit(t *testing.T) {
 		for i := range uint64(12) {
 			commands = append(commands, command(2+i, set(fmt.Sprint("key", i), 0)))
 		}
-		if result, err := limiter.Propose(t.Context(), commands); err != nil || result.Answers[11].Code != fsm.CodeOK || batches != 1 {
+		if result, err := limiter.Propose(t.Context(), commands); err != nil || result.Answers[11].Code != protocol.CodeOK || batches != 1 {
 			t.Errorf("%d batches: %+v, %v", batches, result.Answers, err)
 		}
 	})

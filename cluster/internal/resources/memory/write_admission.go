@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // Limiter is the leader's admission control for the memory limit (monitor.go).
@@ -62,15 +63,15 @@ type admitted struct {
 // rejection is a command that does not fit, with its position in the batch.
 type rejection struct {
 	position int
-	header   fsm.Header
-	answer   fsm.Answer
+	header   protocol.Header
+	answer   protocol.Answer
 }
 
 // Propose proposes the commands that fit in memory, and gives the others
-// the result fsm.CodeQuota. It fails as propose.Proposer.Propose does.
+// the result protocol.CodeQuota. It fails as propose.Proposer.Propose does.
 //
 // A rejected command may be the retry of one that an earlier leader has committed, or
-// an earlier attempt may still arrive. It is therefore replaced by fsm.KindResolve,
+// an earlier attempt may still arrive. It is therefore replaced by protocol.KindResolve,
 // which either returns the stored result or cancels the command for good.
 func (l *Limiter) Propose(ctx context.Context, commands [][]byte) (propose.Result, error) {
 	result, err := l.proposeFirst(ctx, commands)
@@ -98,7 +99,7 @@ func (l *Limiter) proposeFirst(ctx context.Context, commands [][]byte) (propose.
 	if len(decision.rejected) == 0 {
 		return l.propose(ctx, commands)
 	}
-	replaced, last := slices.Clone(commands), fsm.Header{}
+	replaced, last := slices.Clone(commands), protocol.Header{}
 	for _, r := range decision.rejected {
 		replaced[r.position], last = propose.Resolve(r.header.Session, r.header.Sequence), r.header
 	}
@@ -108,7 +109,7 @@ func (l *Limiter) proposeFirst(ctx context.Context, commands [][]byte) (propose.
 	}
 	result.Answers = slices.Clone(result.Answers[:len(commands)])
 	for _, r := range decision.rejected {
-		if answer := &result.Answers[r.position]; answer.Code == fsm.CodeGivenUp {
+		if answer := &result.Answers[r.position]; answer.Code == protocol.CodeGivenUp {
 			r.answer.Revision = answer.Revision
 			*answer = r.answer
 		}
@@ -117,12 +118,12 @@ func (l *Limiter) proposeFirst(ctx context.Context, commands [][]byte) (propose.
 }
 
 // advancingFloor returns a retry of a resolved command that only advances its
-// session's floor, which fsm.KindResolve does not. Otherwise a run of rejected writes
+// session's floor, which protocol.KindResolve does not. Otherwise a run of rejected writes
 // would fill the session's window and cost the node its session. The condition never
 // holds, so the command cannot be mistaken for the write's success.
-func advancingFloor(resolved fsm.Header) []byte {
-	body, _ := fsm.EncodeBody(fsm.Transaction{Conditions: []fsm.Condition{{Kind: fsm.CondMissing}}}) // cannot fail
-	return fsm.AppendCommand(nil, fsm.KindApply, resolved, body)
+func advancingFloor(resolved protocol.Header) []byte {
+	body, _ := protocol.EncodeBody(protocol.Transaction{Conditions: []protocol.Condition{{Kind: protocol.CondMissing}}}) // cannot fail
+	return protocol.AppendCommand(nil, protocol.KindApply, resolved, body)
 }
 
 // admitGrowth decides which commands fit, and reserves memory for them. It waits if
@@ -182,7 +183,7 @@ func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (decision 
 
 // growthBound returns an upper bound of a command's fsm.MemoryDelta without decoding it.
 func growthBound(command []byte) reservation {
-	growth := fsm.CommandGrowth(command)
+	growth := protocol.CommandGrowth(command)
 	bound := int64(growth.Values) + int64(growth.Lifetimes) + int64(growth.Unpacking)
 	if growth.Shifts {
 		bound++ // the command must not overtake one that was admitted alone
@@ -193,9 +194,9 @@ func growthBound(command []byte) reservation {
 // memoryDemand is the memory that one command needs.
 type memoryDemand struct {
 	fsm.MemoryDelta
-	header fsm.Header
+	header protocol.Header
 	// part is the backup part that the command stages, or nil.
-	part *fsm.Part
+	part *protocol.Part
 	// coordination is nil unless the command coordinates.
 	coordination *fsm.Coordination
 	// produces reports that the command stores something, and does not remove more than that.
@@ -208,18 +209,18 @@ func demandOf(encoded []byte, state fsm.State) memoryDemand {
 	if growthBound(encoded).wide == 0 {
 		return memoryDemand{}
 	}
-	switch command, err := fsm.DecodeCommand(encoded); {
+	switch command, err := protocol.DecodeCommand(encoded); {
 	case err != nil, command.Key != nil && (state.HasKey(*command.Key) || state.KeyWasDisplaced(*command.Key)):
 		return memoryDemand{}
-	case command.Kind == fsm.KindStage:
+	case command.Kind == protocol.KindStage:
 		part, size := command.Part, int64(len(command.Part.Bytes))
 		return memoryDemand{Gross: size, Net: size, Alone: size, header: command.Header, part: &part, produces: true}
-	case command.Kind == fsm.KindApplyStaged, command.Kind == fsm.KindRevert:
-		size := int64(fsm.CommandGrowth(encoded).Values)
+	case command.Kind == protocol.KindApplyStaged, command.Kind == protocol.KindRevert:
+		size := int64(protocol.CommandGrowth(encoded).Values)
 		return memoryDemand{Gross: size, Net: size, Alone: size, header: command.Header, produces: true}
 	default:
 		d := memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header}
-		d.produces = d.Gross-d.Unpacking >= d.Freed && (d.Net > 0 || fsm.CommandGrowth(encoded).Values > 0)
+		d.produces = d.Gross-d.Unpacking >= d.Freed && (d.Net > 0 || protocol.CommandGrowth(encoded).Values > 0)
 		if coordination, ok := state.Coordination(command.Transaction); ok {
 			d.coordination = &coordination
 		}

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -27,7 +27,7 @@ type recipeUser struct {
 
 func asRecipeUser(t *testing.T, test func(u recipeUser, v *testcluster.Virtual)) {
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		test(recipeUser{v.Nodes["a"], t, testcluster.Within(t, time.Hour)}, v)
 	})
 }
@@ -79,7 +79,7 @@ func (u recipeUser) expectTasks(at, want string) {
 }
 
 func TestRecipesNestAtEachLevel(t *testing.T) {
-	for _, level := range []fsm.Level{fsm.MinLevel, fsm.KnownLevel} {
+	for _, level := range []protocol.Level{protocol.MinLevel, protocol.KnownLevel} {
 		testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
 			v.StartAt(level)
 			v.Upgrade("a")
@@ -104,7 +104,7 @@ func TestRecipesNestAtEachLevel(t *testing.T) {
 			u.ack(u.queue("x1.inner", ""))
 			v.Upgrade("b")
 			v.Upgrade("c")
-			v.MustBeAt(uint64(fsm.KnownLevel))
+			v.MustBeAt(uint64(protocol.KnownLevel))
 			u.ack(u.queue("y1", ""))
 			u.ack(u.queue("y1.inner", ""))
 		})
@@ -161,7 +161,7 @@ func TestDataBelowAFormerLockIsOrdinary(t *testing.T) {
 	testcluster.RunStored(t, "5-former-lock", nil, func(t *testing.T, v *testcluster.Virtual) {
 		const past = 2
 		v.StartAll()
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		u := recipeUser{v.Nodes["a"], t, testcluster.Within(t, time.Hour)}
 		backup := scenarios.Must(cluster.ReadBackup(bytes.NewReader(scenarios.MustReadFile(t, "../../../testdata/levels/5-former-lock.gstate"))))
 		// The history of level 5 does not say that the path was a lock.
@@ -245,7 +245,7 @@ func TestRevertConflictsWithDataButNotWithABusyQueue(t *testing.T) {
 
 func TestRevertBesideAQueueConflictsWithAWriteThatItsNodeHasNotSeen(t *testing.T) {
 	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		v.DelayAll(2 * time.Millisecond)
 		writer := recipeUser{v.Nodes[v.Leader()], t, testcluster.Within(t, time.Hour)}
 		writer.queue("app.queues.mail", "", "A")
@@ -264,7 +264,7 @@ func TestRevertBesideAQueueConflictsWithAWriteThatItsNodeHasNotSeen(t *testing.T
 
 func TestRevertSucceedsBesideRunningWorkers(t *testing.T) {
 	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		v.DelayAll(2 * time.Millisecond)
 		worker := recipeUser{v.Nodes[v.Leader()], t, testcluster.Within(t, time.Hour)}
 		u, done := recipeUser{v.Nodes[v.Follower()], t, worker.ctx}, make(chan struct{})

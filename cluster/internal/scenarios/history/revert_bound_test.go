@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 func TestRevertAsksAboutItemsThatHadAnOwnerOrOnLeaveOperations(t *testing.T) {
@@ -117,7 +117,7 @@ func TestRevertNeedsNoChoiceUnlessAnItemLosesItsOwner(t *testing.T) {
 
 func TestRevertAsksAboutOwnedItemsAcrossTheUpgradeAndARestart(t *testing.T) {
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.StartAt(fsm.KnownLevel - 1)
+		v.StartAt(protocol.KnownLevel - 1)
 		v.Upgrade("a")
 		u := recipeUser{v.Nodes["a"], t, testcluster.Within(t, time.Hour)}
 		u.set("", map[string]any{"anna": 1, "bert": 1, "keys": map[string]int{"cascade": 1, "early": 1, "late": 1}})
@@ -126,7 +126,7 @@ func TestRevertAsksAboutOwnedItemsAcrossTheUpgradeAndARestart(t *testing.T) {
 		scenarios.Must(u.Apply(u.ctx, cluster.Delete(dotted("anna")), cluster.Delete(dotted("keys.early"))))
 		v.Upgrade("b")
 		v.Upgrade("c")
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		scenarios.Must(u.Delete(u.ctx, dotted("keys.late")))
 		for _, id := range []string{"a", "b", "c"} {
 			v.Stop(id)

@@ -10,12 +10,12 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 func TestRevertBesideAQueueMissesNoAcknowledgedWrite(t *testing.T) {
 	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		v.DelayAll(2 * time.Millisecond)
 		writer := recipeUser{v.Nodes[v.Leader()], t, testcluster.Within(t, time.Hour)}
 		writer.queue("app.queues.mail", "", "A")
@@ -34,7 +34,7 @@ func TestRevertBesideAQueueMissesNoAcknowledgedWrite(t *testing.T) {
 
 func TestRevertBesideAQueueMissesNoWriteThatOvertakesIt(t *testing.T) {
 	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		v.DelayAll(2 * time.Millisecond)
 		writer := recipeUser{v.Nodes[v.Leader()], t, testcluster.Within(t, time.Hour)}
 		writer.queue("app.queues.mail", "", "A")

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -17,7 +17,7 @@ func TestRevertMakesDataBesideAHeldSemaphorePermanentBeforeAndAfterTheRaise(t *t
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
 		ctx, root := t.Context(), tree.Path{"app"}
 		note, extra := root.Child("semaphore", "note"), root.Child("extra")
-		v.StartAt(fsm.ProtectLevel - 1)
+		v.StartAt(protocol.ProtectLevel - 1)
 		v.Upgrade("a")
 		node := v.Nodes["a"]
 		round := func() {
@@ -42,7 +42,7 @@ func TestRevertMakesDataBesideAHeldSemaphorePermanentBeforeAndAfterTheRaise(t *t
 		round()
 		v.Upgrade("b")
 		v.Upgrade("c")
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		round()
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -109,7 +109,7 @@ func expectLeavesOf(t *testing.T, now *tree.Tree, at tree.Path, want tree.Item) 
 
 func TestRevertOfAnyValueKeepsTemporaryItemsAndDataOrRefuses(t *testing.T) {
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.StartAt(fsm.ProtectLevel - 1) // so that elements of arrays get lifetimes too
+		v.StartAt(protocol.ProtectLevel - 1) // so that elements of arrays get lifetimes too
 		node, ctx, root, refused, seeds := v.Nodes["a"], t.Context(), tree.Path{"r"}, 0, tier.Pick(300, 10000)
 		for seed := range seeds {
 			random := rand.New(rand.NewPCG(52, uint64(seed)))

@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -155,7 +155,7 @@ func TestRecipesWorkThroughAnUpgradeAtALimit(t *testing.T) {
 		clear(c.Releases)
 		c.restart()
 		time.Sleep(30 * time.Second)
-		if level := c.mirror.Status().Level; level != uint64(fsm.KnownLevel) {
+		if level := c.mirror.Status().Level; level != uint64(protocol.KnownLevel) {
 			c.t.Fatalf("the level is %d", level)
 		}
 		everyRecipe()

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -73,10 +74,10 @@ func atLimit(t *testing.T, name string, prepare, test func(c *fullCluster)) {
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
 		c.t, c.Virtual = t, v
 		if level != "" {
-			known := fsm.Level(scenarios.Must(strconv.Atoi(level)))
+			known := protocol.Level(scenarios.Must(strconv.Atoi(level)))
 			v.StopAll()
 			clear(v.Disks)
-			v.Releases = map[string]fsm.Level{"a": known, "b": known, "c": known}
+			v.Releases = map[string]protocol.Level{"a": known, "b": known, "c": known}
 			c.restart()
 		}
 		v.LeadBy("a")

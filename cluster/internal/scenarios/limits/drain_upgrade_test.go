@@ -6,7 +6,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -24,7 +24,7 @@ func TestFullClusterWhoseRecipesUseTheRoomRaisesItsLevel(t *testing.T) {
 		for _, id := range []string{"a", "b", "c"} {
 			c.Upgrade(id)
 		}
-		c.MustBeAt(uint64(fsm.KnownLevel))
+		c.MustBeAt(uint64(protocol.KnownLevel))
 		c.apply(cluster.Remove(tree.Path{"fill"}))
 	})
 }

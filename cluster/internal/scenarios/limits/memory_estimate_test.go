@@ -15,7 +15,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -115,7 +115,7 @@ func TestUpgradeFreesTheLifetimesOfRemovedItems(t *testing.T) {
 				v.StartAll()
 				v.Leader()
 				mustResume(v)
-				v.MustBeAt(uint64(fsm.KnownLevel))
+				v.MustBeAt(uint64(protocol.KnownLevel))
 			})
 		})
 	}
@@ -150,7 +150,7 @@ func TestUpgradeAboveTheMemoryLimitLeavesTheWayBack(t *testing.T) {
 		}
 	}
 	testcluster.Run(t, 0, tune, func(t *testing.T, v *testcluster.Virtual) {
-		v.StartAt(fsm.MinLevel)
+		v.StartAt(protocol.MinLevel)
 		ctx, large := testcluster.Within(t, time.Hour), make([]byte, 1<<20)
 		for _, key := range []string{"1", "2", "3", "4"} {
 			v.MustApply("a", cluster.Set(tree.Path{"data", key}, large), cluster.Expire(tree.Path{"data", key}, 24*time.Hour))
@@ -160,12 +160,12 @@ func TestUpgradeAboveTheMemoryLimitLeavesTheWayBack(t *testing.T) {
 		v.Upgrade("b")
 		v.LeadBy("a")
 		v.Upgrade("c")
-		v.MustBeAt(uint64(fsm.MinLevel))
+		v.MustBeAt(uint64(protocol.MinLevel))
 		if !log.has("the state exceeds the memory limit") || !log.has("feature level not raised") {
 			t.Error("a warning is missing")
 		}
 		b := v.Nodes["b"]
-		if err := scenarios.Inside(b).AwaitLevel(ctx, fsm.KnownLevel); !errors.Is(err, cluster.ErrLevel) || !strings.Contains(err.Error(), "budget of member c") {
+		if err := scenarios.Inside(b).AwaitLevel(ctx, protocol.KnownLevel); !errors.Is(err, cluster.ErrLevel) || !strings.Contains(err.Error(), "budget of member c") {
 			t.Errorf("a write that needs the level: %v", err)
 		}
 		v.MustApply("b", cluster.Set(tree.Path{"data", "1"}, large))
@@ -184,14 +184,14 @@ func TestUpgradeAboveTheMemoryLimitLeavesTheWayBack(t *testing.T) {
 		}
 
 		v.Stop("c")
-		v.Releases["c"] = fsm.MinLevel
+		v.Releases["c"] = protocol.MinLevel
 		if err := v.Start("c").WaitReady(ctx); err != nil {
 			t.Fatalf("the earlier release does not start: %v", err)
 		}
 		v.Upgrade("c")
 		v.MustApply("b", cluster.Remove(tree.Path{"data"}))
 		mustResume(v)
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 	})
 }
 

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -102,7 +102,7 @@ func TestRetryOfAnAppliedWriteSucceedsInAFullCluster(t *testing.T) {
 	testcluster.Run(t, 3, smallC, func(t *testing.T, v *testcluster.Virtual) {
 		v.LeadBy("a")
 		a, ctx := v.Nodes["a"], testcluster.Within(t, time.Hour)
-		send := func(command []byte) fsm.Answer {
+		send := func(command []byte) protocol.Answer {
 			t.Helper()
 			answer, err := scenarios.Inside(v.Nodes["b"]).Route(ctx, "a", command)
 			if err != nil {
@@ -110,23 +110,23 @@ func TestRetryOfAnAppliedWriteSucceedsInAFullCluster(t *testing.T) {
 			}
 			return answer
 		}
-		session := send(fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)).Detail
-		body, _ := fsm.EncodeBody(fsm.Transaction{Operations: []fsm.Operation{{Kind: fsm.OpAppend, Path: tree.Path{"list"}, Value: tree.StringValue(strings.Repeat("x", 1000))}}})
-		write := func(sequence, floor uint64, want fsm.Code) {
+		session := send(protocol.AppendCommand(nil, protocol.KindOpenSession, protocol.Header{}, nil)).Detail
+		body, _ := protocol.EncodeBody(protocol.Transaction{Operations: []protocol.Operation{{Kind: protocol.OpAppend, Path: tree.Path{"list"}, Value: tree.StringValue(strings.Repeat("x", 1000))}}})
+		write := func(sequence, floor uint64, want protocol.Code) {
 			t.Helper()
-			if got := send(fsm.AppendCommand(nil, fsm.KindApply, fsm.Header{Session: session, Sequence: sequence, Floor: floor}, body)); got.Code != want {
+			if got := send(protocol.AppendCommand(nil, protocol.KindApply, protocol.Header{Session: session, Sequence: sequence, Floor: floor}, body)); got.Code != want {
 				t.Errorf("write %d: got %v, want %v", sequence, got.Code.Err(), want.Err())
 			}
 		}
-		write(1, 1, fsm.CodeOK)
+		write(1, 1, protocol.CodeOK)
 		fillMemory(t, v)
-		write(1, 1, fsm.CodeOK)
-		write(2, 2, fsm.CodeQuota)
-		write(1, 1, fsm.CodeAnswered) // the rejected write has advanced the floor
+		write(1, 1, protocol.CodeOK)
+		write(2, 2, protocol.CodeQuota)
+		write(1, 1, protocol.CodeAnswered) // the rejected write has advanced the floor
 		if _, err := a.Remove(ctx, tree.Path{"fill"}); err != nil {
 			t.Fatal(err)
 		}
-		write(2, 2, fsm.CodeGivenUp) // a delayed duplicate of the rejected write
+		write(2, 2, protocol.CodeGivenUp) // a delayed duplicate of the rejected write
 		if list, _ := a.Tree().Get(tree.Path{"list"}); list.Len() != 1 {
 			t.Errorf("the list has %d elements, want 1", list.Len())
 		}

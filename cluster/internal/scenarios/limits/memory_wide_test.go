@@ -10,7 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -69,7 +69,7 @@ func TestConcurrentWritesThatUnpackWideRecordsKeepTheLimit(t *testing.T) {
 	}
 	testcluster.Run(t, 3, smallC, func(t *testing.T, v *testcluster.Virtual) {
 		v.LeadBy("a")
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		for i := range 100 {
 			v.MustApply("a", cluster.Set(tree.Path{"records", fmt.Sprint("r", i)}, record))
 		}

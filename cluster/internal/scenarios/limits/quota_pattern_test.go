@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -142,7 +142,7 @@ func TestPatternFailsBelowLevel10(t *testing.T) {
 		scenarios.Must(v.Nodes["a"].Backup(ctx, &file))
 		v.StopAll()
 		clear(v.Disks)
-		v.Releases = map[string]fsm.Level{"a": 9}
+		v.Releases = map[string]protocol.Level{"a": 9}
 		v.Start("a")
 		node := v.Nodes["a"]
 		mustSucceed(t, node.SetQuota(ctx, tree.Path{"tenants", "*"}, cluster.Quota{Items: 1}))

@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -20,7 +20,7 @@ func TestRemovedMemberNeitherWritesNorLeads(t *testing.T) {
 	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 		scenarios.AwaitIdle()
 		ctx, leader, id := testcluster.Within(t, time.Minute), v.Leader(), v.Follower()
-		removed, command := v.Nodes[id], fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)
+		removed, command := v.Nodes[id], protocol.AppendCommand(nil, protocol.KindOpenSession, protocol.Header{}, nil)
 		scenarios.Inside(removed).ClaimTerm(ctx, leader, 1) // a stale term; this only opens a connection
 		if err := scenarios.Inside(removed).Forward(ctx, leader, command); err != nil {
 			t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -69,7 +69,7 @@ func withTwoOfThree(t *testing.T, name string, test func(*testing.T, *cluster.No
 					t.Fatal(err)
 				}
 				test(t, v.Nodes["a"])
-				v.MustBeAt(uint64(fsm.KnownLevel))
+				v.MustBeAt(uint64(protocol.KnownLevel))
 			})
 		})
 	}
@@ -105,7 +105,7 @@ func TestNewClusterHasAllFeaturesWithAQuorum(t *testing.T) {
 
 func TestOutageIsNoLevelError(t *testing.T) {
 	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		v.StopAll()
 		delete(v.Disks, "a") // so that it cannot know the level
 		node := v.Start("a")

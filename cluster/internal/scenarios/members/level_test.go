@@ -9,20 +9,20 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 func TestFeatureLevelRisesWhenTheLastMemberIsUpgraded(t *testing.T) {
 	testcluster.RunUpgrade(t, "abc", func(t *testing.T, v *testcluster.Virtual) {
 		for i, id := range []string{"a", "b", "c"} {
-			v.MustBeAt(uint64(fsm.MinLevel))
+			v.MustBeAt(uint64(protocol.MinLevel))
 			if _, err := v.Nodes[v.Leader()].Set(testcluster.Within(t, time.Minute), tree.Path{"upgraded"}, i); err != nil {
 				t.Fatal(err)
 			}
 			v.Upgrade(id)
 		}
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		v.Converged()
 	})
 }
@@ -31,18 +31,18 @@ func TestWriteThatNeedsALevelNamesTheMemberThatDoesNotKnowIt(t *testing.T) {
 	testcluster.RunUpgrade(t, "b", func(t *testing.T, v *testcluster.Virtual) {
 		v.Set(v.Leader(), 1)
 		began := time.Now()
-		err := scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), fsm.KnownLevel)
+		err := scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), protocol.KnownLevel)
 		if !errors.Is(err, cluster.ErrLevel) || !strings.HasSuffix(err.Error(), "member b runs an older release, or one of its mirrors does") || time.Since(began) > time.Second {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 		v.Stop("b")
-		err = scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), fsm.KnownLevel)
+		err = scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), protocol.KnownLevel)
 		if !errors.Is(err, cluster.ErrLevel) || !strings.Contains(err.Error(), "member b is unreachable") {
 			t.Error(err)
 		}
 		delete(v.Releases, "b")
 		v.Start("b")
-		if err := scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), fsm.KnownLevel); err != nil {
+		if err := scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), protocol.KnownLevel); err != nil {
 			t.Errorf("after the upgrade: %v", err)
 		}
 	})
@@ -50,7 +50,7 @@ func TestWriteThatNeedsALevelNamesTheMemberThatDoesNotKnowIt(t *testing.T) {
 
 func TestStatusNamesTheMembersThatHoldTheLevelBack(t *testing.T) {
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
-		expect := func(ids string, level fsm.Level, want string) {
+		expect := func(ids string, level protocol.Level, want string) {
 			t.Helper()
 			v.MustBeAt(uint64(level))
 			for _, id := range ids {
@@ -60,15 +60,15 @@ func TestStatusNamesTheMembersThatHoldTheLevelBack(t *testing.T) {
 			}
 		}
 		const down = "member c is unreachable (start it, or remove it)"
-		v.StartAt(fsm.MinLevel)
+		v.StartAt(protocol.MinLevel)
 		v.Upgrade("a")
 		v.Stop("c")
-		expect("a", fsm.MinLevel, "member b runs an older release, or one of its mirrors does; "+down)
+		expect("a", protocol.MinLevel, "member b runs an older release, or one of its mirrors does; "+down)
 		v.Upgrade("b")
-		expect("ab", fsm.MinLevel, down)
+		expect("ab", protocol.MinLevel, down)
 		clear(v.Releases)
 		v.Start("c")
-		expect("abc", fsm.KnownLevel, "")
+		expect("abc", protocol.KnownLevel, "")
 	})
 }
 
@@ -76,7 +76,7 @@ func TestDowngradeBeforeTheLevelIsRaised(t *testing.T) {
 	testcluster.RunUpgrade(t, "ab", func(t *testing.T, v *testcluster.Virtual) {
 		v.Leader()
 		v.Stop("c")
-		v.Releases["c"] = fsm.MinLevel
+		v.Releases["c"] = protocol.MinLevel
 		v.Start("c")
 		if err := v.Nodes["c"].WaitReady(testcluster.Within(t, time.Minute)); err != nil {
 			t.Error(err)
@@ -96,18 +96,18 @@ func TestOldReleaseReportsUnsupportedLevel(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			testcluster.Run(t, 3, found.tune, func(t *testing.T, v *testcluster.Virtual) {
-				v.MustBeAt(uint64(fsm.KnownLevel))
+				v.MustBeAt(uint64(protocol.KnownLevel))
 				v.Stop("c")
 				if found.empty {
 					delete(v.Disks, "c")
 				}
-				v.Releases = map[string]fsm.Level{"c": fsm.MinLevel}
+				v.Releases = map[string]protocol.Level{"c": protocol.MinLevel}
 				node, err := v.Open("c")
 				if err == nil {
 					<-node.Done()
 					err = node.Err()
 				}
-				if rejected, ok := errors.AsType[*fsm.LevelError](err); !ok || !errors.Is(err, cluster.ErrVersion) {
+				if rejected, ok := errors.AsType[*protocol.LevelError](err); !ok || !errors.Is(err, cluster.ErrVersion) {
 					t.Errorf("stopped with %v, %v", rejected, err)
 				}
 			})

@@ -17,7 +17,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -331,7 +331,7 @@ func TestMirrorStopsWhenItsClusterIsReplaced(t *testing.T) {
 func TestOlderMirrorHoldsBackTheFeatureLevel(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		c.Node("a").Close()
-		open := func(cfg cluster.Config, known fsm.Level) *cluster.Node {
+		open := func(cfg cluster.Config, known protocol.Level) *cluster.Node {
 			t.Helper()
 			node, err := testcluster.OpenRelease(t.Context(), cfg, known)
 			if err != nil {
@@ -342,26 +342,26 @@ func TestOlderMirrorHoldsBackTheFeatureLevel(t *testing.T) {
 		}
 		peers, dir := []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}, {ID: "c", Address: "c:7000"}}, t.TempDir()
 		members := make(map[string]*cluster.Node)
-		start := func(id string, known fsm.Level) {
+		start := func(id string, known protocol.Level) {
 			members[id] = open(cluster.Config{ID: id, Dir: dir + "/" + id, Peers: peers, MirrorToken: scenarios.MirrorToken, Network: c.Network().Host(id)}, known)
 		}
 		for _, peer := range peers {
-			start(peer.ID, fsm.KnownLevel-1)
+			start(peer.ID, protocol.KnownLevel-1)
 		}
-		old := open(scenarios.MirrorConfig(c, "old"), fsm.KnownLevel-1)
+		old := open(scenarios.MirrorConfig(c, "old"), protocol.KnownLevel-1)
 		for _, peer := range peers {
 			time.Sleep(5 * time.Second)
 			members[peer.ID].Close()
 			time.Sleep(3 * time.Second)
-			start(peer.ID, fsm.KnownLevel)
+			start(peer.ID, protocol.KnownLevel)
 		}
 		time.Sleep(3 * time.Minute) // the mirror moves at least once
-		if s := old.Status(); !s.Ready || s.Level != uint64(fsm.KnownLevel-1) {
+		if s := old.Status(); !s.Ready || s.Level != uint64(protocol.KnownLevel-1) {
 			t.Fatalf("after the members' upgrade: %+v", s)
 		}
 		old.Close()
 		time.Sleep(5 * time.Second)
-		if _, err := testcluster.OpenRelease(t.Context(), scenarios.MirrorConfig(c, "old"), fsm.KnownLevel-1); !errors.Is(err, cluster.ErrVersion) {
+		if _, err := testcluster.OpenRelease(t.Context(), scenarios.MirrorConfig(c, "old"), protocol.KnownLevel-1); !errors.Is(err, cluster.ErrVersion) {
 			t.Errorf("an older mirror starts after the raise: %v", err)
 		}
 	})

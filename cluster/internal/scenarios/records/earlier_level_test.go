@@ -11,10 +11,10 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
-// Below fsm.KeepLevel the writer's node works out what a Put keeps, from a state that can be stale.
+// Below protocol.KeepLevel the writer's node works out what a Put keeps, from a state that can be stale.
 
 // The node predicts that the write empties the collection, and a Put deletes an empty object.
 func TestPutAfterDeletingTheLastKnownOrderKeepsANewOne(t *testing.T) {
@@ -70,7 +70,7 @@ func TestPutReturnsTheFailureOfItsOwnCondition(t *testing.T) {
 
 func TestPutOnALaggingMirrorKeepsANewCollection(t *testing.T) {
 	testcluster.Run(t, 0, scenarios.AcceptMirrors, func(t *testing.T, v *testcluster.Virtual) {
-		v.StartAt(fsm.KeepLevel - 1)
+		v.StartAt(protocol.KeepLevel - 1)
 		a := tenantOn(t, v.Nodes[v.Leader()])
 		a.store(`{"name":"old"}`)
 		mirror := scenarios.Must(cluster.Open(a.ctx, cluster.Config{
@@ -89,7 +89,7 @@ func TestPutOnALaggingMirrorKeepsANewCollection(t *testing.T) {
 
 // Each Put that changes the record's keys outdates all others that are in flight.
 func TestPutsThatAddAndRemoveAFieldBackOff(t *testing.T) {
-	atLevel(t, fsm.KeepLevel-1, func(a tenant, v *testcluster.Virtual) {
+	atLevel(t, protocol.KeepLevel-1, func(a tenant, v *testcluster.Virtual) {
 		const callers = 300
 		v.DelayAll(2 * time.Millisecond)
 		var writers sync.WaitGroup

@@ -11,13 +11,13 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 func TestRecordOfAFullClusterCanShrinkButNotGrow(t *testing.T) {
 	testcluster.Run(t, 1, func(cfg *cluster.Config) { cfg.MemoryBudget = 64 << 20 }, func(t *testing.T, v *testcluster.Virtual) {
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		a := tenantOn(t, v.Nodes["a"])
 		a.addOrders(1000)
 		named := func(bytes int) org { return org{Name: strings.Repeat("x", bytes)} }
@@ -76,8 +76,8 @@ func TestCompetingCallersOfOneRecordAllFinish(t *testing.T) {
 }
 
 func TestTransactionOfManyRecordsTakesOneOperationForEach(t *testing.T) {
-	atLevel(t, fsm.KeepLevel, func(a tenant, _ *testcluster.Virtual) {
-		const records = fsm.MaxOperations
+	atLevel(t, protocol.KeepLevel, func(a tenant, _ *testcluster.Virtual) {
+		const records = protocol.MaxOperations
 		all := map[string]any{}
 		for i := range records {
 			all[fmt.Sprint(i)] = map[string]any{"name": "", "orders": map[string]int{"o1": 1}}

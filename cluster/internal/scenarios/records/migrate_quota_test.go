@@ -9,13 +9,13 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 func TestFullTenantDoesNotStopTheMigrationOfOthers(t *testing.T) {
 	const each = 300 // more than a batch
-	atLevel(t, fsm.KnownLevel, func(a tenant, _ *testcluster.Virtual) {
+	atLevel(t, protocol.KnownLevel, func(a tenant, _ *testcluster.Virtual) {
 		var ops []cluster.Op
 		for _, name := range []string{"a", "b", "c", "d"} {
 			for i := range each {
@@ -46,7 +46,7 @@ func TestFullTenantDoesNotStopTheMigrationOfOthers(t *testing.T) {
 }
 
 func TestFullTenantDoesNotStopTheContendedEntriesOfOthers(t *testing.T) {
-	atLevel(t, fsm.KnownLevel, func(a tenant, _ *testcluster.Virtual) {
+	atLevel(t, protocol.KnownLevel, func(a tenant, _ *testcluster.Virtual) {
 		team := func(name string) tree.Path { return tree.Path{"tenants", name, "teams", "t"} }
 		scenarios.MustApply(a.t, a.node, cluster.Put(team("a"), org{Name: "a"}), cluster.Put(team("b"), org{Name: "b"}))
 		scenarios.Must(0, a.node.SetQuota(a.ctx, tenantsPath.Child("a"), cluster.Quota{Bytes: 1}))

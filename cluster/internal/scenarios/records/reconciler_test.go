@@ -9,7 +9,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -40,7 +40,7 @@ func TestReconcilerUpdateIgnoresOrdersButMissesNoChange(t *testing.T) {
 		"a later Transact":         {nil, false, true, 1, 1},
 		"an order, and a Transact": {[]cluster.Op{cluster.Put(ordersPath.Child("new"), 1)}, false, true, 1, 2},
 	} {
-		atLevel(t, fsm.KeepLevel, func(a tenant, v *testcluster.Virtual) {
+		atLevel(t, protocol.KeepLevel, func(a tenant, v *testcluster.Virtual) {
 			a.store(`{"name":"a","orders":{"o1":1}}`)
 			runs, calls := 0, 0
 			a.reconcile(testcluster.Within(v.T, 20*time.Second), func(ctx context.Context, entry *reconciliation) {

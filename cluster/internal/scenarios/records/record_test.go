@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -41,7 +41,7 @@ func tenantOn(t testing.TB, node *cluster.Node) tenant {
 }
 
 // atLevel runs test on a cluster at a feature level.
-func atLevel(t *testing.T, level fsm.Level, test func(a tenant, v *testcluster.Virtual)) {
+func atLevel(t *testing.T, level protocol.Level, test func(a tenant, v *testcluster.Virtual)) {
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
 		v.StartAt(level)
 		test(tenantOn(t, v.Nodes[v.Leader()]), v)
@@ -49,7 +49,7 @@ func atLevel(t *testing.T, level fsm.Level, test func(a tenant, v *testcluster.V
 }
 
 func atBothLevels(t *testing.T, test func(a tenant, v *testcluster.Virtual)) {
-	for _, level := range []fsm.Level{fsm.KeepLevel - 1, fsm.KeepLevel} {
+	for _, level := range []protocol.Level{protocol.KeepLevel - 1, protocol.KeepLevel} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { atLevel(t, level, test) })
 	}
 }
@@ -206,7 +206,7 @@ func typedCalls(a tenant, edit func(org) (org, error), meanwhile func()) map[str
 }
 
 func TestTypedCallsNeitherCopyOrdersNorConflictWithThem(t *testing.T) {
-	atLevel(t, fsm.KeepLevel, func(a tenant, _ *testcluster.Virtual) {
+	atLevel(t, protocol.KeepLevel, func(a tenant, _ *testcluster.Virtual) {
 		const orders = 10_000
 		a.store(`{"name":""}`)
 		a.addOrders(orders)
@@ -276,7 +276,7 @@ func TestReadAfterPutInDependsOnWhatIsKept(t *testing.T) {
 		"the keys":    {func(tx *cluster.Tx) any { return tx.Keys(acmePath) }, `[carts name orders]`},
 		"a condition": {func(tx *cluster.Tx) any { return tx.Put(tree.Path{"x"}, 1, cluster.Exists(acmePath.Child("carts"))) }, `<nil>`},
 	} {
-		atLevel(t, fsm.KeepLevel, func(a tenant, _ *testcluster.Virtual) {
+		atLevel(t, protocol.KeepLevel, func(a tenant, _ *testcluster.Virtual) {
 			a.store(`{"admin":true,"carts":{},"name":"a","orders":{"o1":1}}`)
 			var got string
 			scenarios.Must(a.node.Transact(a.ctx, func(tx *cluster.Tx) error {

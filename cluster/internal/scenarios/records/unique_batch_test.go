@@ -8,11 +8,11 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 func TestUniqueWritesOfOneTransactionAllocateTheSameEach(t *testing.T) {
-	atLevel(t, fsm.KnownLevel, func(a tenant, _ *testcluster.Virtual) {
+	atLevel(t, protocol.KnownLevel, func(a tenant, _ *testcluster.Virtual) {
 		a.store(`{"name":"acme"}`)
 		orgs, discard := a.orgs.Unique("name"), errors.New("discard")
 		perWrite := func(writes int) uint64 {

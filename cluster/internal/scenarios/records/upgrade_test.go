@@ -11,12 +11,12 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // While one node restarts, the other two put one tenant, update another, and add orders to both.
 func TestRecordsLoseNothingThroughoutAnUpgrade(t *testing.T) {
-	atLevel(t, fsm.KeepLevel-1, func(a tenant, v *testcluster.Virtual) {
+	atLevel(t, protocol.KeepLevel-1, func(a tenant, v *testcluster.Virtual) {
 		v.DelayAll(2 * time.Millisecond)
 		scenarios.Must(a.orgs.Put(a.ctx, "updated", org{}))
 		var orders, updates atomic.Int64
@@ -51,7 +51,7 @@ func TestRecordsLoseNothingThroughoutAnUpgrade(t *testing.T) {
 			v.Upgrade(upgraded)
 			time.Sleep(time.Second)
 			if upgraded == "c" {
-				v.MustBeAt(uint64(fsm.KnownLevel))
+				v.MustBeAt(uint64(protocol.KnownLevel))
 			}
 			stop.Store(true)
 			writers.Wait()

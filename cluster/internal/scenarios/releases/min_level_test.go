@@ -12,15 +12,15 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 // levelOf returns the feature level of a data directory, which a node that supports none reports in its error.
-func levelOf(t *testing.T, v *testcluster.Virtual) fsm.Level {
+func levelOf(t *testing.T, v *testcluster.Virtual) protocol.Level {
 	_, err := testcluster.OpenRelease(t.Context(), v.ConfigOf("a"), 0)
-	refusal, ok := errors.AsType[*fsm.LevelError](err)
+	refusal, ok := errors.AsType[*protocol.LevelError](err)
 	if !ok {
 		t.Fatalf("got %v, want a LevelError", err)
 	}
@@ -29,18 +29,18 @@ func levelOf(t *testing.T, v *testcluster.Virtual) fsm.Level {
 
 // addBallast writes 4 MiB below "ballast" at the node's present feature level.
 func addBallast(t *testing.T, node *cluster.Node) {
-	propose := func(kind fsm.Kind, header fsm.Header, body []byte) fsm.Answer {
-		answer, err := scenarios.Inside(node).Propose(t.Context(), fsm.AppendCommand(nil, kind, header, body))
-		if err != nil || answer.Code != fsm.CodeOK {
+	propose := func(kind protocol.Kind, header protocol.Header, body []byte) protocol.Answer {
+		answer, err := scenarios.Inside(node).Propose(t.Context(), protocol.AppendCommand(nil, kind, header, body))
+		if err != nil || answer.Code != protocol.CodeOK {
 			t.Fatalf("%v: %+v, %v", kind, answer, err)
 		}
 		return answer
 	}
-	session := propose(fsm.KindOpenSession, fsm.Header{}, nil).Detail
+	session := propose(protocol.KindOpenSession, protocol.Header{}, nil).Detail
 	for i := range uint64(4) {
-		set := fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"ballast", fmt.Sprint("part", i)}, Value: tree.BytesValue(make([]byte, 1<<20))}
-		body := scenarios.Must(fsm.EncodeBody(fsm.Transaction{Operations: []fsm.Operation{set}}))
-		propose(fsm.KindApply, fsm.Header{Session: session, Sequence: i + 1, Floor: i + 1}, body)
+		set := protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"ballast", fmt.Sprint("part", i)}, Value: tree.BytesValue(make([]byte, 1<<20))}
+		body := scenarios.Must(protocol.EncodeBody(protocol.Transaction{Operations: []protocol.Operation{set}}))
+		propose(protocol.KindApply, protocol.Header{Session: session, Sequence: i + 1, Floor: i + 1}, body)
 	}
 }
 
@@ -64,7 +64,7 @@ func upgradeAboveTheLimit(t *testing.T, release string, memberDown bool) {
 		ctx := testcluster.Within(t, time.Hour)
 		v.Peers = []cluster.Peer{{ID: "a", Address: "a:7000"}}
 		level := levelOf(t, v)
-		v.Releases = map[string]fsm.Level{"a": level}
+		v.Releases = map[string]protocol.Level{"a": level}
 		old := v.Start("a")
 		scenarios.Must(old.Read(ctx))
 		addBallast(t, old)
@@ -80,7 +80,7 @@ func upgradeAboveTheLimit(t *testing.T, release string, memberDown bool) {
 
 		v.Upgrade("a")
 		node := v.Nodes["a"]
-		v.MustBeAt(uint64(max(level, fsm.MinLevel)))
+		v.MustBeAt(uint64(max(level, protocol.MinLevel)))
 		if describeTree(node.Tree()) != want {
 			t.Error("the upgrade has changed the state")
 		}
@@ -94,7 +94,7 @@ func upgradeAboveTheLimit(t *testing.T, release string, memberDown bool) {
 		if memberDown {
 			scenarios.Must(0, node.RemoveMember(ctx, "b"))
 		}
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 	})
 }
 
@@ -104,9 +104,9 @@ func TestOldClusterBecomesWritableWithAVoterDown(t *testing.T) {
 			v.Start("a")
 			v.Start("b")
 			v.MustApply("b", cluster.Put(tree.Path{"new"}, 1))
-			v.MustBeAt(uint64(fsm.MinLevel))
+			v.MustBeAt(uint64(protocol.MinLevel))
 			v.Start("c")
-			v.MustBeAt(uint64(fsm.KnownLevel))
+			v.MustBeAt(uint64(protocol.KnownLevel))
 			v.Converged()
 			const want = `{"new":1,"old":{"0":0,"1":1,"2":2,"3":3,"4":4}}`
 			if got := v.Nodes["c"].Tree().Root().Value().String(); got != want {
@@ -141,12 +141,12 @@ func TestMemberOfAnOldReleaseKeepsTheOthersFromWriting(t *testing.T) {
 				}
 			}
 		}
-		_, err := scenarios.Inside(v.Nodes["b"]).Route(t.Context(), v.Leader(), fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil))
+		_, err := scenarios.Inside(v.Nodes["b"]).Route(t.Context(), v.Leader(), protocol.AppendCommand(nil, protocol.KindOpenSession, protocol.Header{}, nil))
 		if revision := v.Nodes["a"].Tree().Revision(); err == nil || revision != 5 {
 			t.Errorf("the revision is %d, and a forwarded command gives %v", revision, err)
 		}
 		v.Upgrade("c")
 		v.MustApply("a", cluster.Put(tree.Path{"new"}, 1))
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 )
 
@@ -145,7 +145,7 @@ func TestBootstrapOutlivesItsFirstLeader(t *testing.T) {
 // TestMemberFollowsALeaderThatItNeverSawEmpty: a and c agree to bootstrap through b alone, and c
 // meets a only once that leads.
 func TestMemberFollowsALeaderThatItNeverSawEmpty(t *testing.T) {
-	for _, releases := range []map[string]fsm.Level{nil, {"a": fsm.MinLevel, "b": fsm.MinLevel}} {
+	for _, releases := range []map[string]protocol.Level{nil, {"a": protocol.MinLevel, "b": protocol.MinLevel}} {
 		testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 			v.StopAll()
 			v.Releases = releases

@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -207,9 +207,9 @@ func TestNoMemberStoresAWriteBeforeTheIdentity(t *testing.T) {
 			cfg.Tune = func(e *cluster.Engine) {
 				tune(e)
 				e.Logs = observedLog{store, func(log *raft.Log) {
-					commands, _ := fsm.DecodeEntry(log.Data)
+					commands, _ := protocol.DecodeEntry(log.Data)
 					for _, command := range commands {
-						_, malformed := fsm.DecodeCommand(command)
+						_, malformed := protocol.DecodeCommand(command)
 						if identity, _ := store.Get([]byte("BootstrapIdentity")); malformed == nil && identity == nil {
 							t.Errorf("%s stores entry %d without an identity", cfg.ID, log.Index)
 						}

@@ -18,7 +18,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 )
 
@@ -34,14 +34,14 @@ type replaceable struct {
 	restoreFrom *backup.Archive
 }
 
-func withReplaceable(t *testing.T, level fsm.Level, trace func(cluster.WriteTrace), test func(t *testing.T, r *replaceable)) {
+func withReplaceable(t *testing.T, level protocol.Level, trace func(cluster.WriteTrace), test func(t *testing.T, r *replaceable)) {
 	r := &replaceable{dir: t.TempDir(), archive: &backup.Archive{Store: backup.Dir(t.TempDir())}}
 	testcluster.Run(t, 0, func(cfg *cluster.Config) {
 		cfg.Tune, cfg.Dir, cfg.MirrorToken = nil, filepath.Join(r.dir, cfg.ID), scenarios.MirrorToken
 		cfg.Backups = cluster.BackupConfig{To: r.archive, RestoreFrom: r.restoreFrom, Every: time.Second}
 		cfg.Trace = func(_ context.Context, write cluster.WriteTrace) { trace(write) }
 	}, func(t *testing.T, v *testcluster.Virtual) {
-		r.Virtual, v.Releases = v, map[string]fsm.Level{"a": level}
+		r.Virtual, v.Releases = v, map[string]protocol.Level{"a": level}
 		v.Peers = []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}}
 		v.Start("b")
 		r.ready()
@@ -77,7 +77,7 @@ func (r *replaceable) replace(how string) *cluster.Node {
 	r.Peers = r.Peers[:1]
 	switch how {
 	case "recover":
-		r.Releases["a"] = fsm.KnownLevel
+		r.Releases["a"] = protocol.KnownLevel
 		_, err := cluster.Recover(ctx, survivor, false)
 		must(err)
 		return r.ready()
@@ -116,7 +116,7 @@ func keyedAdd(query string, args ...any) string {
 
 func TestRepeatedWriteIsNotAppliedAgainByAReplacedCluster(t *testing.T) {
 	for _, how := range replacements {
-		for _, level := range []fsm.Level{fsm.KnownLevel, fsm.MinLevel}[:tier.Pick(1, 2)] {
+		for _, level := range []protocol.Level{protocol.KnownLevel, protocol.MinLevel}[:tier.Pick(1, 2)] {
 			t.Run(fmt.Sprint(how, " at level ", level), func(t *testing.T) {
 				withReplaceable(t, level, func(cluster.WriteTrace) {}, func(t *testing.T, r *replaceable) {
 					requests := []string{
@@ -157,7 +157,7 @@ func TestRepeatedWriteIsNotAppliedAgainByAReplacedCluster(t *testing.T) {
 }
 
 func TestRepeatedWriteIsNotAppliedByAClusterThatAwaitsItsRestore(t *testing.T) {
-	for _, level := range []fsm.Level{fsm.MinLevel, fsm.KnownLevel} {
+	for _, level := range []protocol.Level{protocol.MinLevel, protocol.KnownLevel} {
 		withReplaceable(t, level, func(cluster.WriteTrace) {}, func(t *testing.T, r *replaceable) {
 			for _, since := range []uint64{1, 1 << 60, 1<<64 - 1} {
 				wantResponse(t, r.Nodes["a"], "k", keyedAdd("retry-since=%d", since), 504, `"outcome_unknown"`)
@@ -171,7 +171,7 @@ func TestReplacedClusterDoesNotResolveAWriteOfTheLostOne(t *testing.T) {
 	for _, how := range replacements {
 		t.Run(how, func(t *testing.T) {
 			written := make(chan cluster.WriteID, 100)
-			withReplaceable(t, fsm.KnownLevel, func(write cluster.WriteTrace) { written <- write.ID }, func(t *testing.T, r *replaceable) {
+			withReplaceable(t, protocol.KnownLevel, func(write cluster.WriteTrace) { written <- write.ID }, func(t *testing.T, r *replaceable) {
 				var lost []cluster.WriteID
 				r.Set("a", 0)
 				id := <-written

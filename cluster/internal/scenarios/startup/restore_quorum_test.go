@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // totalLoss is a cluster of a, b and c that has lost all its disks, and whose nodes are stopped.
@@ -89,7 +89,7 @@ func TestQuorumRestoresANewCluster(t *testing.T) {
 				l.restoreByHand()
 			}
 			l.wantRestored()
-			l.MustBeAt(uint64(fsm.KnownLevel))
+			l.MustBeAt(uint64(protocol.KnownLevel))
 			l.Start("c")
 			l.wantRestored()
 		})
@@ -98,7 +98,7 @@ func TestQuorumRestoresANewCluster(t *testing.T) {
 
 func TestQuorumRestoresAtALevelThatItsMembersSupport(t *testing.T) {
 	afterTotalLoss(t, func(t *testing.T, l *totalLoss) {
-		l.restoreFrom, l.Releases = l.store, map[string]fsm.Level{"b": fsm.MinLevel}
+		l.restoreFrom, l.Releases = l.store, map[string]protocol.Level{"b": protocol.MinLevel}
 		l.startTogether("ab")
 		l.wantRestored()
 	})
@@ -106,7 +106,7 @@ func TestQuorumRestoresAtALevelThatItsMembersSupport(t *testing.T) {
 
 func TestLateMemberOfAnOldReleaseWorksOnceUpgraded(t *testing.T) {
 	afterTotalLoss(t, func(t *testing.T, l *totalLoss) {
-		l.restoreFrom, l.Releases = l.store, map[string]fsm.Level{"c": fsm.MinLevel}
+		l.restoreFrom, l.Releases = l.store, map[string]protocol.Level{"c": protocol.MinLevel}
 		l.startTogether("ab")
 		l.wantRestored()
 		c := l.Start("c")

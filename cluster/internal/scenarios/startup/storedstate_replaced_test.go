@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/wal"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -22,7 +22,7 @@ func TestStoredStateOfAnInterruptedReadmissionIsNotServed(t *testing.T) {
 	testcluster.Run(t, 3, serveWithoutQuorum, func(t *testing.T, v *testcluster.Virtual) {
 		// The padding is too large to share a request with the first writes, and the links do not deliver it before the outage.
 		countUp(v, 300)
-		quarter := strings.Repeat("x", fsm.MaxCommandBytes/4-4<<10)
+		quarter := strings.Repeat("x", protocol.MaxCommandBytes/4-4<<10)
 		var padding []cluster.Op
 		for _, key := range []string{"w", "x", "y", "z"} {
 			padding = append(padding, cluster.Set(tree.Path{"padding", key}, quarter))

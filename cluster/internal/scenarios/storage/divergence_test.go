@@ -19,6 +19,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -26,9 +27,9 @@ import (
 // alter makes one node's state diverge, and then writes so that the members compare their states.
 func alter(v *testcluster.Virtual, id string) {
 	v.T.Helper()
-	v.MustBeAt(uint64(fsm.KnownLevel))
+	v.MustBeAt(uint64(protocol.KnownLevel))
 	synctest.Wait()
-	scenarios.Inside(v.Nodes[id]).Alter(fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil))
+	scenarios.Inside(v.Nodes[id]).Alter(protocol.AppendCommand(nil, protocol.KindOpenSession, protocol.Header{}, nil))
 	if _, err := v.Nodes[id].Set(testcluster.Within(v.T, time.Minute), tree.Path{"n"}, 1); err != nil {
 		v.T.Fatal(err)
 	}
@@ -75,13 +76,13 @@ func TestNoFalseDivergence(t *testing.T) {
 			testcluster.Run(t, 3, often, func(t *testing.T, v *testcluster.Virtual) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				v.Stop("b")
-				v.Releases = map[string]fsm.Level{"b": fsm.MinLevel}
+				v.Releases = map[string]protocol.Level{"b": protocol.MinLevel}
 				v.Start("b")
 				// Only a cluster with data waits for an unreachable member before it raises its level.
 				if _, err := v.Nodes["a"].Set(testcluster.Within(t, time.Minute), tree.Path{"first"}, 1); err != nil {
 					t.Fatal(err)
 				}
-				v.MustBeAt(uint64(fsm.MinLevel))
+				v.MustBeAt(uint64(protocol.MinLevel))
 				for round := range tier.Pick(16, 60) {
 					if round == 10 {
 						v.Upgrade("b")

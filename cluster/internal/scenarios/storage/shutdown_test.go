@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -312,10 +312,10 @@ func TestLaggingNodesCatchUpFromTheLogAfterShutdownSnapshots(t *testing.T) {
 func TestRollbackAfterAShutdownSnapshot(t *testing.T) {
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
 		v.Disk("a").History = new(cluster.MemoryHistory)
-		v.StartAt(fsm.KnownLevel - 1)
+		v.StartAt(protocol.KnownLevel - 1)
 		v.Upgrade("a")
 		writeLongLog(t, v.Node("a"))
-		v.Releases["a"] = fsm.KnownLevel - 1
+		v.Releases["a"] = protocol.KnownLevel - 1
 		restartFromSnapshot(t, v, "a")
 	})
 }

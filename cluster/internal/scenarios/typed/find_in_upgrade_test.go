@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -52,7 +52,7 @@ func storeSignedUp(tb testing.TB, node *cluster.Node, count int) {
 
 func TestSignUpsThroughoutAnUpgradeLoseNothing(t *testing.T) {
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.StartAt(fsm.SearchLevel - 1)
+		v.StartAt(protocol.SearchLevel - 1)
 		v.DelayAll(2 * time.Millisecond)
 		const addresses = 20
 		var mu sync.Mutex
@@ -84,7 +84,7 @@ func TestSignUpsThroughoutAnUpgradeLoseNothing(t *testing.T) {
 			callers.Wait()
 		}
 		level := v.Nodes["a"].Status().Level
-		if level < uint64(fsm.SearchLevel) {
+		if level < uint64(protocol.SearchLevel) {
 			t.Errorf("the sign-ups ended at level %d", level)
 		}
 		v.StopAll()
@@ -110,7 +110,7 @@ func TestSearchesOfALargeMapIgnoreOtherEntries(t *testing.T) {
 		accounts, attempts := cluster.NewMap[signedUp](node, signedUpPath), 0
 		defer scenarios.Must(accounts.AddIndex("email"))()
 		_, err := node.Transact(testcluster.Within(t, time.Minute), func(tx *cluster.Tx) error {
-			for i := range 200 { // repeating them all would exceed fsm.MaxQueryWork
+			for i := range 200 { // repeating them all would exceed protocol.MaxQueryWork
 				scenarios.Must(accounts.FindIn(tx, withEmail(fmt.Sprint("new", i))))
 			}
 			if attempts++; attempts == 1 {

@@ -16,7 +16,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -231,7 +231,7 @@ func TestOversizedTransactionQueryPointsToFindIn(t *testing.T) {
 		const records = 1024
 		node := c.Node("a")
 		scenarios.Must(node.Put(t.Context(), tree.Path{"users"}, make([]int, records)))
-		tests := slices.Repeat([]tree.Condition{tree.Field("").Equals(1)}, fsm.MaxQueryWork/records)
+		tests := slices.Repeat([]tree.Condition{tree.Field("").Equals(1)}, protocol.MaxQueryWork/records)
 		query := scenarios.Must(tree.Subtree(tree.Path{"users"}).Select(tree.Count().Where(tree.Or(tests...))))
 		_, err := node.Transact(t.Context(), func(tx *cluster.Tx) error { tx.Query(query); return nil })
 		if !errors.Is(err, cluster.ErrTooLarge) || !strings.Contains(err.Error(), "Map.FindIn") {

@@ -15,7 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -107,7 +107,7 @@ func (w emailWrite) prepare(t *testing.T, node *cluster.Node, key string) {
 
 // atBothLevels runs test on three nodes, at the feature level of this release and of the last.
 func atBothLevels(t *testing.T, test func(t *testing.T, v *testcluster.Virtual)) {
-	for _, level := range []fsm.Level{fsm.KnownLevel - 1, fsm.KnownLevel} {
+	for _, level := range []protocol.Level{protocol.KnownLevel - 1, protocol.KnownLevel} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 			testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
 				v.StartAt(level)

@@ -16,7 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/internal/testhook"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -242,7 +242,7 @@ func TestReplacedAnnouncementIsNotApplied(t *testing.T) {
 		c.Net.Hold(c.leader, c.other)
 		deposed := testhook.ComponentsOf(c.Node(c.leader)).Raft
 		for range 20 {
-			deposed.Apply(fsm.EncodeEntry([][]byte{fsm.EncodeTick(0)}), 0)
+			deposed.Apply(protocol.EncodeEntry([][]byte{protocol.EncodeTick(0)}), 0)
 		}
 		time.Sleep(linkRoundTrip)
 		announced := deposed.LastIndex()
@@ -286,7 +286,7 @@ func TestFollowerWaitsForTheLeadersDisk(t *testing.T) {
 
 func TestNothingIsAnnouncedBesideThePreviousRelease(t *testing.T) {
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.StartAt(fsm.AnnounceEntriesLevel - 1)
+		v.StartAt(protocol.AnnounceEntriesLevel - 1)
 		v.Upgrade("a")
 		v.Upgrade("b")
 		v.LeadBy("a")

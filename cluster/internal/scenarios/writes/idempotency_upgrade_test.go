@@ -12,13 +12,13 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 // Feature level 8 changes how keys are stored. After each step, every node gets a new write and all earlier ones again.
 func TestRepeatedWriteIsAppliedOnceThroughoutAnUpgrade(t *testing.T) {
-	const before fsm.Level = 7
+	const before protocol.Level = 7
 	short := func(cfg *cluster.Config) { cfg.SnapshotAge, cfg.TrailingLogs = time.Second, 1 }
 	testcluster.Run(t, 0, short, func(t *testing.T, v *testcluster.Virtual) {
 		var first []string
@@ -32,7 +32,7 @@ func TestRepeatedWriteIsAppliedOnceThroughoutAnUpgrade(t *testing.T) {
 			}
 			return response.Body.String()
 		}
-		check := func(step string, level fsm.Level) {
+		check := func(step string, level protocol.Level) {
 			v.MustBeAt(uint64(level))
 			for _, id := range []string{"a", "b", "c"} {
 				first = append(first, send(id, len(first)))
@@ -58,7 +58,7 @@ func TestRepeatedWriteIsAppliedOnceThroughoutAnUpgrade(t *testing.T) {
 		check("after a rollback", before)
 		v.Upgrade("a")
 		v.Upgrade("c")
-		check("after the raise", fsm.KnownLevel)
+		check("after the raise", protocol.KnownLevel)
 
 		v.Stop("c")
 		for range 5 { // the others discard the entries that c lacks
@@ -66,12 +66,12 @@ func TestRepeatedWriteIsAppliedOnceThroughoutAnUpgrade(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		v.Start("c")
-		check("after the leader's snapshot", fsm.KnownLevel)
+		check("after the leader's snapshot", protocol.KnownLevel)
 
 		for _, id := range []string{"a", "b", "c"} {
 			v.Stop(id)
 		}
 		v.StartAll()
-		check("after a restart", fsm.KnownLevel)
+		check("after a restart", protocol.KnownLevel)
 	})
 }

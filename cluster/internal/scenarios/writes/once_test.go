@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -116,7 +116,7 @@ func TestSkippedOperationsAreNotValidated(t *testing.T) {
 		if !errors.Is(err, cluster.ErrInvalid) || !strings.Contains(err.Error(), "operation 4:") {
 			t.Errorf("a mispredicted duplicate: %v", err)
 		}
-		full := slices.Repeat([]cluster.Op{cluster.Add(tree.Path{"sums", "n"}, 1)}, fsm.MaxOperations)
+		full := slices.Repeat([]cluster.Op{cluster.Add(tree.Path{"sums", "n"}, 1)}, protocol.MaxOperations)
 		_, err = node.Apply(ctx, append(full, cluster.DeleteWhenEmpty(tree.Path{"sums"}))...)
 		if !errors.Is(err, cluster.ErrTooLarge) {
 			t.Errorf("a cleanup beyond the limit of operations: %v", err)

@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -164,10 +164,10 @@ func TestConditionThatLooksAtTooMuchIsRefused(t *testing.T) {
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
 		v.Leader()
 		node := v.Nodes["a"]
-		scenarios.MustApply(t, node, cluster.Set(tree.Path{"many"}, make([]any, fsm.MaxQueryWork-2)))
+		scenarios.MustApply(t, node, cluster.Set(tree.Path{"many"}, make([]any, protocol.MaxQueryWork-2)))
 		few, many := scenarios.ParseQuery(t, `{"many":{"_":"$count"}}`), scenarios.ParseQuery(t, `{"many":{"_":"$count","where":{"":null}}}`)
 		demand := func(q tree.Query) error {
-			_, err := node.Set(testcluster.Within(t, time.Minute), tree.Path{"n"}, 1, cluster.Matches(q, map[string]any{"many": fsm.MaxQueryWork - 2}))
+			_, err := node.Set(testcluster.Within(t, time.Minute), tree.Path{"n"}, 1, cluster.Matches(q, map[string]any{"many": protocol.MaxQueryWork - 2}))
 			return err
 		}
 		ask := func(q tree.Query) error {

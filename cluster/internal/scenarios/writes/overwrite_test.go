@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -34,7 +34,7 @@ func newBusyRecord(t *testing.T, node *cluster.Node) busyRecord {
 
 func withBusyRecord(t *testing.T, test func(r busyRecord)) {
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		test(newBusyRecord(t, v.Nodes["a"]))
 	})
 }
@@ -146,7 +146,7 @@ func TestRecordWithAQueueAndIDsCanBeRevertedAndDeleted(t *testing.T) {
 
 func TestTypedPutWorksThroughoutAnUpgrade(t *testing.T) {
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.StartAt(fsm.KnownLevel - 1)
+		v.StartAt(protocol.KnownLevel - 1)
 		for _, id := range []string{"a", "b"} {
 			v.Upgrade(id)
 			r := newBusyRecord(t, v.Nodes[id])
@@ -155,7 +155,7 @@ func TestTypedPutWorksThroughoutAnUpgrade(t *testing.T) {
 			r.expect(id + " Name ids queues")
 		}
 		v.Upgrade("c")
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		r := newBusyRecord(t, v.Nodes["c"])
 		scenarios.Must(r.Put(r.ctx, organization{"new"}))
 		r.expect("new Name ids queues")

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -21,7 +21,7 @@ func TestLeavesAreProtectedFromTheRaiseOnAndAcrossARestore(t *testing.T) {
 		}
 		below := cluster.Set(leaf.Child("bak"), 1)
 		register := []cluster.Op{cluster.Put(session, 1), cluster.OnLeave(session, below)}
-		v.StartAt(fsm.ProtectLevel - 1)
+		v.StartAt(protocol.ProtectLevel - 1)
 		v.Upgrade("a")
 		err := decide(append(register, below)...)
 		if err != nil {
@@ -30,7 +30,7 @@ func TestLeavesAreProtectedFromTheRaiseOnAndAcrossARestore(t *testing.T) {
 		v.Converged()
 		v.Upgrade("b")
 		v.Upgrade("c")
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		err = decide(append(register, cluster.Put(leaf, "precious"))...)
 		if err != nil {
 			t.Fatal(err)

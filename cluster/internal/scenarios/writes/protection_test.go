@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -103,7 +103,7 @@ func TestTransactionReportsARefusalWhileOthersWrite(t *testing.T) {
 func TestLifetimeOfAnElementOutlastsTheUpgrade(t *testing.T) {
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
 		ctx, list := t.Context(), tree.Path{"list"}
-		v.StartAt(fsm.ProtectLevel - 1)
+		v.StartAt(protocol.ProtectLevel - 1)
 		v.Upgrade("a")
 		node := v.Nodes["a"]
 		scenarios.Must(node.Apply(ctx, cluster.Put(list, []int{1, 2}), cluster.Expire(list.Child("1"), time.Hour)))
@@ -111,7 +111,7 @@ func TestLifetimeOfAnElementOutlastsTheUpgrade(t *testing.T) {
 		scenarios.Must(node.Backup(ctx, &file))
 		v.Upgrade("b")
 		v.Upgrade("c")
-		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustBeAt(uint64(protocol.KnownLevel))
 		scenarios.Must(node.Delete(ctx, list))
 		scenarios.Must(node.Restore(ctx, scenarios.Must(cluster.ReadBackup(&file)), nil))
 		expire := func(ctx context.Context, index string) error {

@@ -3,7 +3,7 @@ package nodehook
 import (
 	"errors"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // ErrUnchanged ends a transaction that has nothing to write. Node.Transact returns it without confirming the reads.
@@ -11,7 +11,7 @@ var ErrUnchanged = errors.New("the value is unchanged")
 
 // These errors are the causes of cluster.ErrWrongKind that the HTTP handler tells apart.
 var (
-	ErrProtected   = fsm.ErrProtected
-	ErrRecipeInUse = fsm.CodeRecipeInUse.Err()
-	ErrInArray     = fsm.CodeInArray.Err()
+	ErrProtected   = protocol.ErrProtected
+	ErrRecipeInUse = protocol.CodeRecipeInUse.Err()
+	ErrInArray     = protocol.CodeInArray.Err()
 )

@@ -23,6 +23,7 @@ import (
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/transport"
 )
 
@@ -89,17 +90,17 @@ func (n *Node) CurrentTerm() uint64 { return n.Term.Load() }
 
 // Propose applies the commands as the next entry. Calls must not overlap.
 func (n *Node) Propose(_ context.Context, commands [][]byte) (propose.Result, error) {
-	entry := &raft.Log{Index: n.Applied.State().Index + 1, Term: n.Term.Load(), Data: fsm.EncodeEntry(commands)}
+	entry := &raft.Log{Index: n.Applied.State().Index + 1, Term: n.Term.Load(), Data: protocol.EncodeEntry(commands)}
 	result := n.machine.Apply(entry).(fsm.Applied)
 	return propose.Result{Index: result.Index, Term: result.Term, Answers: result.Answers}, result.Err
 }
 
 // Write raises the feature level, applies valid operations in a new session, and returns the session.
-func (n *Node) Write(operations ...fsm.Operation) (session uint64) {
-	opened, _ := n.Propose(n.Tasks.Context(), [][]byte{fsm.EncodeRaise(fsm.KnownLevel), fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)})
-	header := fsm.Header{Session: opened.Answers[1].Detail, Sequence: 1, Floor: 1}
-	body, _ := fsm.EncodeBody(fsm.Transaction{Operations: operations})
-	n.Propose(n.Tasks.Context(), [][]byte{fsm.AppendCommand(nil, fsm.KindApply, header, body)})
+func (n *Node) Write(operations ...protocol.Operation) (session uint64) {
+	opened, _ := n.Propose(n.Tasks.Context(), [][]byte{protocol.EncodeRaise(protocol.KnownLevel), protocol.AppendCommand(nil, protocol.KindOpenSession, protocol.Header{}, nil)})
+	header := protocol.Header{Session: opened.Answers[1].Detail, Sequence: 1, Floor: 1}
+	body, _ := protocol.EncodeBody(protocol.Transaction{Operations: operations})
+	n.Propose(n.Tasks.Context(), [][]byte{protocol.AppendCommand(nil, protocol.KindApply, header, body)})
 	return header.Session
 }
 

@@ -13,14 +13,14 @@ import (
 
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/storage/journal"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 func unguarded(write func() error) error { return write() }
 
 func tickEntry(index uint64) *raft.Log {
-	return ChecksummedEntry(&raft.Log{Index: index, Term: 1, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(index)})})
+	return ChecksummedEntry(&raft.Log{Index: index, Term: 1, Data: protocol.EncodeEntry([][]byte{protocol.EncodeTick(index)})})
 }
 
 // observedStore calls written after each transaction that changes the log.

@@ -14,7 +14,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/progress"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -122,7 +122,7 @@ func checkEntry(store raft.LogStore, index uint64) error {
 	if entry.Type != raft.LogCommand {
 		return nil
 	}
-	_, err := fsm.DecodeEntry(entry.Data)
+	_, err := protocol.DecodeEntry(entry.Data)
 	return err
 }
 

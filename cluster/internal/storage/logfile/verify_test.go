@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // readThrough is a store that decodes into the caller's buffer and then caches that buffer.
@@ -25,7 +25,7 @@ func (s readThrough) GetLog(index uint64, entry *raft.Log) error {
 func TestVerificationDoesNotOverwriteRetainedEntries(t *testing.T) {
 	store := readThrough{raft.NewInmemStore(), map[uint64]raft.Log{}}
 	for index := uint64(1); index <= 3; index++ {
-		entry := &raft.Log{Index: index, Term: 1, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(index)})}
+		entry := &raft.Log{Index: index, Term: 1, Data: protocol.EncodeEntry([][]byte{protocol.EncodeTick(index)})}
 		if err := store.StoreLog(ChecksummedEntry(entry)); err != nil {
 			t.Fatal(err)
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/storage"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // Open opens stores in which opt's missing stores are in memory, and closes them when the test ends.
@@ -38,7 +38,7 @@ func Queued(t testing.TB) (stores *storage.Stores, entry *raft.Log, finish chan<
 	t.Helper()
 	disk := heldLog{raft.NewInmemStore(), make(chan error)}
 	stores = Open(t, storage.Options{Logs: disk, IsLeader: func() bool { return true }})
-	entry = &raft.Log{Index: 1, Term: 1, Data: fsm.EncodeEntry(nil)}
+	entry = &raft.Log{Index: 1, Term: 1, Data: protocol.EncodeEntry(nil)}
 	if err := stores.Logs().StoreLog(entry); err != nil {
 		t.Fatal(err)
 	}

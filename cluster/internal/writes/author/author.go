@@ -5,7 +5,7 @@ import (
 	"context"
 	"strings"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 type key struct{}
@@ -43,5 +43,5 @@ func Of(ctx context.Context) string {
 
 // Clean returns name as valid UTF-8 of at most fsm.MaxAuthorBytes.
 func Clean(name string) string {
-	return strings.ToValidUTF8(name[:min(len(name), fsm.MaxAuthorBytes)], "")
+	return strings.ToValidUTF8(name[:min(len(name), protocol.MaxAuthorBytes)], "")
 }

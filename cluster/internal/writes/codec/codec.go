@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -21,7 +21,7 @@ type Stored interface {
 	Decode(dst any) error
 }
 
-// Decode returns v as a T. The error wraps fsm.ErrWrongKind.
+// Decode returns v as a T. The error wraps protocol.ErrWrongKind.
 func Decode[T any, V Stored](v V) (T, error) {
 	var value, zero T
 	if err := decodeStored(v, &value); err != nil {
@@ -111,7 +111,7 @@ type lostContent interface {
 // decodeStored is decode with the error of Decode.
 func decodeStored[V Stored](v V, dst any) error {
 	if err := decode(v, dst); err != nil {
-		return fmt.Errorf("%w: %w", fsm.ErrWrongKind, err)
+		return fmt.Errorf("%w: %w", protocol.ErrWrongKind, err)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // An announcement is a notification that the leader sends as soon as an entry is on its own disk, to each voter
@@ -24,7 +25,7 @@ type announcement struct {
 
 // announcesAmong reports whether a leader with these voters announces entries.
 func (n *Notifier) announcesAmong(voters []string, leader string) bool {
-	return n.Applied.Level() >= fsm.AnnounceEntriesLevel && len(voters) <= 3 && slices.Contains(voters, leader)
+	return n.Applied.Level() >= protocol.AnnounceEntriesLevel && len(voters) <= 3 && slices.Contains(voters, leader)
 }
 
 // HearsFrom reports whether this node can expect announcements from leader. It is only a hint.

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/cluster/internal/storage/storagetest"
 	"example.com/gstate/cluster/internal/writes/commitnotice"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 func TestLaterTermSupersedesAHigherIndex(t *testing.T) {
@@ -36,13 +36,13 @@ func TestLaterTermSupersedesAHigherIndex(t *testing.T) {
 }
 
 func TestAnnouncementNeedsAQuorumOfTwo(t *testing.T) {
-	const level = fsm.AnnounceEntriesLevel
+	const level = protocol.AnnounceEntriesLevel
 	for name, test := range map[string]struct {
 		// Each letter is an ID. The member a leads in term 1.
 		voters, nonVoters string
 		barrier           error
 		term              uint64
-		level             fsm.Level
+		level             protocol.Level
 		told              string
 	}{
 		"three voters":           {"abc", "", nil, 1, level, "bc"},
@@ -62,7 +62,7 @@ func TestAnnouncementNeedsAQuorumOfTwo(t *testing.T) {
 					members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Suffrage: raft.Nonvoter})
 				}
 				n.Members.SetCommitted(2, members)
-				n.Propose(t.Context(), [][]byte{fsm.EncodeRaise(test.level)})
+				n.Propose(t.Context(), [][]byte{protocol.EncodeRaise(test.level)})
 				n.BeforeBarrier = func() error { return test.barrier }
 				notifier := &commitnotice.Notifier{Env: n.Env, Raft: new(raftstate.Ref)}
 				notifier.Pipeline = func(_ context.Context, id string, _, _ uint64, _ bool) bool { sent <- id; return true }

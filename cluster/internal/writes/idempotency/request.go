@@ -1,5 +1,5 @@
 // Package idempotency carries the idempotency key of a client's request, in its context, from the
-// HTTP handler to the writes that the node makes for it. fsm.Key describes what the key does.
+// HTTP handler to the writes that the node makes for it. protocol.Key describes what the key does.
 package idempotency
 
 import (
@@ -12,16 +12,17 @@ import (
 	"strconv"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // ErrReused is the error of a request whose key belongs to another request.
-var ErrReused = fsm.ErrKeyReused
+var ErrReused = protocol.ErrKeyReused
 
 // ErrDiscarded is why the outcome is unknown for a request whose key the state machine no longer has.
 var ErrDiscarded = errors.New("the cluster has discarded the result for this Idempotency-Key; read the state to see whether the write was applied")
 
 // Note holds numbers that a request stores with its key.
-type Note = fsm.Note
+type Note = protocol.Note
 
 // Request is a request with an idempotency key. Its writes are numbered, and each has a key of its
 // own, so a repetition of the request gets the same sequence of results. They must not be concurrent.
@@ -35,8 +36,8 @@ type Request struct {
 	Since *uint64
 	// FirstSince, if not nil, is such a revision for a first attempt that its repetition may overtake.
 	FirstSince *uint64
-	// Note is fsm.Key.Note, for writes that have no results of their own. See Learn.
-	Note fsm.Note
+	// Note is protocol.Key.Note, for writes that have no results of their own. See Learn.
+	Note protocol.Note
 	// Discarded reports that a write has failed with ErrDiscarded. The next one would have another key, and must fail too.
 	Discarded bool
 	writes    int
@@ -71,8 +72,8 @@ func (r *Request) ID() [16]byte {
 }
 
 // key returns the key of the next write, as if it were no lookup.
-func (r *Request) key() fsm.Key {
-	key := fsm.Key{Caller: sha256.Sum256([]byte(r.Caller))[0], ID: r.ID(), Request: [16]byte(r.Content.Sum(nil)), Earliest: math.MaxUint64, Note: r.Note}
+func (r *Request) key() protocol.Key {
+	key := protocol.Key{Caller: sha256.Sum256([]byte(r.Caller))[0], ID: r.ID(), Request: [16]byte(r.Content.Sum(nil)), Earliest: math.MaxUint64, Note: r.Note}
 	if since := cmp.Or(r.Since, r.FirstSince); since != nil {
 		key.Earliest = min(*since, math.MaxUint64-2) + 1 // the highest number marks a first attempt
 	}
@@ -85,7 +86,7 @@ func (r *Request) MayBeLost(state fsm.State) bool {
 }
 
 // Next returns the key of the next write, without a capacity.
-func (r *Request) Next() fsm.Key {
+func (r *Request) Next() protocol.Key {
 	key := r.key()
 	if r.writes++; r.lookup {
 		key.Earliest = 0
@@ -94,8 +95,8 @@ func (r *Request) Next() fsm.Key {
 }
 
 // Learn replaces a Note that is not zero with the one in answer, which is that of the first attempt.
-func (r *Request) Learn(answer fsm.Answer) {
-	if r.Note != (fsm.Note{}) && answer.Code == fsm.CodeOK && len(answer.Results) == 1 && answer.Results[0].Len() == len(r.Note) {
+func (r *Request) Learn(answer protocol.Answer) {
+	if r.Note != (protocol.Note{}) && answer.Code == protocol.CodeOK && len(answer.Results) == 1 && answer.Results[0].Len() == len(r.Note) {
 		for i, number := range answer.Results[0].Elements() {
 			r.Note[i] = number.Int()
 		}

@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -39,7 +39,7 @@ func (r *Forwarder) Route(ctx context.Context, leader string, commands [][]byte)
 	}
 	ctx, cancel := r.Leaders.WhileLeader(ctx, leader)
 	defer cancel()
-	response, err := r.Peers.Call(ctx, leader, peer.KindForward, fsm.AppendList(nil, commands))
+	response, err := r.Peers.Call(ctx, leader, peer.KindForward, protocol.AppendList(nil, commands))
 	if err != nil {
 		if call, ok := errors.AsType[*transport.CallError](err); ok && !call.OutcomeUnknown() {
 			return propose.Result{}, propose.NotProposed(err)
@@ -70,13 +70,13 @@ func (r *Forwarder) Relay(ctx context.Context, leader string, body []byte, check
 
 // pass decodes and checks another node's commands, gives them to next, and encodes the result.
 func (r *Forwarder) pass(ctx context.Context, body []byte, check func(command []byte) error, next propose.Func) ([]byte, error) {
-	commands, err := fsm.DecodeList(body)
+	commands, err := protocol.DecodeList(body)
 	if err != nil {
 		return nil, err // the caller can infer that nothing was proposed
 	}
 	level := r.Applied.State().Level
 	for _, command := range commands {
-		if err := cmp.Or(fsm.Forwardable(command, level), check(command)); err != nil {
+		if err := cmp.Or(protocol.Forwardable(command, level), check(command)); err != nil {
 			return encodeForwarded(propose.Result{}, propose.NotProposed(err)), nil
 		}
 	}
@@ -107,7 +107,7 @@ func encodeForwarded(result propose.Result, err error) []byte {
 		return append([]byte{status}, err.Error()...)
 	}
 	body := append([]byte{forwardOK}, peer.EncodeNumbers(result.Index, result.Term)...)
-	return fsm.AppendAnswers(body, result.Answers)
+	return protocol.AppendAnswers(body, result.Answers)
 }
 
 func decodeForwarded(body []byte) (propose.Result, error) {
@@ -129,6 +129,6 @@ func decodeForwarded(body []byte) (propose.Result, error) {
 	if err != nil {
 		return propose.Result{}, err
 	}
-	result.Answers, err = fsm.DecodeAnswers(rest)
+	result.Answers, err = protocol.DecodeAnswers(rest)
 	return result, err
 }

@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // TestTickOfAnotherMemberIsNotProposed checks that only the leader advances the replicated clock.
@@ -18,7 +19,7 @@ func TestTickOfAnotherMemberIsNotProposed(t *testing.T) {
 		proposed = true
 		return propose.Result{}, nil
 	}}
-	body := fsm.AppendList(nil, [][]byte{fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil), fsm.EncodeTick(1000)})
+	body := protocol.AppendList(nil, [][]byte{protocol.AppendCommand(nil, protocol.KindOpenSession, protocol.Header{}, nil), protocol.EncodeTick(1000)})
 	answer, err := r.Serve(t.Context(), "b", body)
 	if err != nil {
 		t.Fatal(err)
@@ -29,9 +30,9 @@ func TestTickOfAnotherMemberIsNotProposed(t *testing.T) {
 }
 
 func TestForwardedResponseRoundTrip(t *testing.T) {
-	result := propose.Result{Index: 300, Term: 7, Answers: []fsm.Answer{{Revision: 9}, {Code: fsm.CodeExists, Revision: 9, At: 1}}}
+	result := propose.Result{Index: 300, Term: 7, Answers: []protocol.Answer{{Revision: 9}, {Code: protocol.CodeExists, Revision: 9, At: 1}}}
 	got, err := decodeForwarded(encodeForwarded(result, nil))
-	if err != nil || got.Index != 300 || got.Term != 7 || len(got.Answers) != 2 || got.Answers[1].Code != fsm.CodeExists {
+	if err != nil || got.Index != 300 || got.Term != 7 || len(got.Answers) != 2 || got.Answers[1].Code != protocol.CodeExists {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for name, test := range map[string]struct {
@@ -54,7 +55,7 @@ func TestForwardedResponseRoundTrip(t *testing.T) {
 }
 
 func FuzzDecodeForwarded(f *testing.F) {
-	f.Add(encodeForwarded(propose.Result{Index: 1, Term: 1, Answers: []fsm.Answer{{Revision: 1}}}, nil))
+	f.Add(encodeForwarded(propose.Result{Index: 1, Term: 1, Answers: []protocol.Answer{{Revision: 1}}}, nil))
 	f.Add(encodeForwarded(propose.Result{}, errors.New("lost")))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		result, err := decodeForwarded(data)
@@ -65,7 +66,7 @@ func FuzzDecodeForwarded(f *testing.F) {
 }
 
 func TestResponseEncoding(t *testing.T) {
-	result := propose.Result{Index: 300, Term: 7, Answers: []fsm.Answer{{Revision: 9}}}
+	result := propose.Result{Index: 300, Term: 7, Answers: []protocol.Answer{{Revision: 9}}}
 	for name, test := range map[string]struct{ got, want []byte }{
 		"forwarded": {encodeForwarded(result, nil), []byte{0, 0xac, 0x02, 7, 1, 0, 0, 9, 0, 0, 0}},
 		"rejected":  {encodeForwarded(propose.Result{}, propose.NotProposed(errors.New("no"))), []byte{1, 'n', 'o'}},

@@ -10,7 +10,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 func TestGatheredWritesShareABatch(t *testing.T) {
@@ -37,7 +37,7 @@ func TestGatheredWritesShareABatch(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var began time.Time
 			batches := make(chan sent, len(c.callers))
-			router := &scripted{attempt: func(_ int, commands []fsm.Command) (propose.Result, error) {
+			router := &scripted{attempt: func(_ int, commands []protocol.Command) (propose.Result, error) {
 				batches <- sent{time.Since(began), len(commands)}
 				return accepted(commands)
 			}}
@@ -57,7 +57,7 @@ func TestGatheredWritesShareABatch(t *testing.T) {
 						if caller.cancelled {
 							time.AfterFunc(step/2, cancel)
 						}
-						_, err := o.Submit(own, fsm.KindApply, setBody(t))
+						_, err := o.Submit(own, protocol.KindApply, setBody(t))
 						if !errors.Is(err, own.Err()) || errors.Is(err, errs.ErrOutcomeUnknown) {
 							t.Errorf("caller %d: %v", i, err)
 						}
@@ -81,7 +81,7 @@ func TestGatheredWriteFailsIfTheOutboxCloses(t *testing.T) {
 	withOutbox(t, &scripted{}, func(t *testing.T, o *Outbox) {
 		ctx, _ := Gather(t.Context(), 2)
 		time.AfterFunc(maxGatherWait/2, func() { o.Close(errs.ErrClosed) })
-		_, err := o.Submit(ctx, fsm.KindApply, setBody(t))
+		_, err := o.Submit(ctx, protocol.KindApply, setBody(t))
 		if !errors.Is(err, errs.ErrClosed) || errors.Is(err, errs.ErrOutcomeUnknown) {
 			t.Errorf("got %v, want %v", err, errs.ErrClosed)
 		}

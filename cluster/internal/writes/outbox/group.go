@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // Group collects the writes of several callers, and queues them together and in order. They then share
@@ -46,7 +46,7 @@ func (m *groupMember) hold(_ *Outbox, w *write) bool {
 		return false
 	}
 	m.group.writes = append(m.group.writes, w)
-	m.group.bytes += fsm.MaxHeaderBytes + len(w.author) + len(w.body)
+	m.group.bytes += protocol.MaxHeaderBytes + len(w.author) + len(w.body)
 	m.added()
 	return true
 }
@@ -82,7 +82,7 @@ func (o *Outbox) pushHeld(writes []*write) {
 			err = o.mu.queue.push(w)
 		}
 		if err != nil {
-			w.finish(fsm.Answer{}, err)
+			w.finish(protocol.Answer{}, err)
 		}
 	}
 	lifecycle.Wake(o.queued)

@@ -8,6 +8,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // Keepalive renews the lease of this node's session while the session owns ephemeral items, and
@@ -36,7 +37,7 @@ func (k *Keepalive) Run(ctx context.Context) {
 		}
 		pause := keepaliveInterval(ttl)
 		sending, cancel := context.WithTimeout(ctx, pause)
-		if err := k.commandSession(sending, fsm.KindRefresh); err != nil {
+		if err := k.commandSession(sending, protocol.KindRefresh); err != nil {
 			pause = ttl / retriesPerTTL
 		} else {
 			// All nodes renew at multiples of the interval on the wall clock, so that their keepalives share log entries.
@@ -51,9 +52,9 @@ func (k *Keepalive) Run(ctx context.Context) {
 }
 
 // keepaliveInterval returns the interval between keepalives. They also keep the session
-// itself alive, which expires after fsm.SessionTTL without any command.
+// itself alive, which expires after protocol.SessionTTL without any command.
 func keepaliveInterval(ttl time.Duration) time.Duration {
-	return min(ttl, fsm.SessionTTL*time.Millisecond) / refreshesPerTTL
+	return min(ttl, protocol.SessionTTL*time.Millisecond) / refreshesPerTTL
 }
 
 // awaitSessionTTL waits until the TTL of this node's session differs from known,
@@ -75,7 +76,7 @@ func (k *Keepalive) TryRevoke() {
 	}
 	ctx, cancel := context.WithTimeout(k.Tasks.Context(), k.ElectionTimeout)
 	defer cancel()
-	if err := k.commandSession(ctx, fsm.KindLeave); err != nil {
+	if err := k.commandSession(ctx, protocol.KindLeave); err != nil {
 		k.Log.Warn("failed to end the session; its ephemeral items remain until the TTL expires", "error", err)
 	}
 }
@@ -98,12 +99,12 @@ func (k *Keepalive) Revoke(ctx context.Context) error {
 
 // commandSession makes one attempt to commit a command for this node's session, and waits until the
 // command is applied locally.
-func (k *Keepalive) commandSession(ctx context.Context, kind fsm.Kind) error {
+func (k *Keepalive) commandSession(ctx context.Context, kind protocol.Kind) error {
 	leader, err := k.Leaders.Await(ctx)
 	if err != nil {
 		return err
 	}
-	command := fsm.AppendCommand(nil, kind, fsm.Header{Session: k.Session()}, nil)
+	command := protocol.AppendCommand(nil, kind, protocol.Header{Session: k.Session()}, nil)
 	result, err := k.Router.Route(ctx, leader, [][]byte{command})
 	if err == nil && len(result.Answers) != 1 {
 		err = errors.New("the leader's response has no result")

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // TestSessionDoesNotEndBetweenItsRefreshes covers a lease TTL longer than the session's own. If the
@@ -12,7 +12,7 @@ import (
 // items.
 func TestSessionDoesNotEndBetweenItsRefreshes(t *testing.T) {
 	for _, ttl := range []time.Duration{time.Second, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour} {
-		if pause := keepaliveInterval(ttl); 2*pause >= min(ttl, fsm.SessionTTL*time.Millisecond) {
+		if pause := keepaliveInterval(ttl); 2*pause >= min(ttl, protocol.SessionTTL*time.Millisecond) {
 			t.Errorf("a session with a TTL of %v is refreshed every %v", ttl, pause)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/peertest"
 	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -34,18 +34,18 @@ func (r *router) Route(ctx context.Context, _ string, commands [][]byte) (propos
 func (*router) AwaitApplied(context.Context, propose.Result) error { return nil }
 
 // newKeepalive returns the keepalive of a session that has written an item with the given lifetime and a TTL of a minute.
-func newKeepalive(t *testing.T, lifetime fsm.OperationKind, lost int) (*outbox.Keepalive, *router) {
+func newKeepalive(t *testing.T, lifetime protocol.OperationKind, lost int) (*outbox.Keepalive, *router) {
 	r := &router{Node: peertest.New(t, "a"), began: time.Now(), lost: lost}
-	session := r.Write(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"x"}, Value: tree.IntValue(1)}, fsm.Operation{Kind: lifetime, Value: tree.IntValue(60_000)})
+	session := r.Write(protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"x"}, Value: tree.IntValue(1)}, protocol.Operation{Kind: lifetime, Value: tree.IntValue(60_000)})
 	return &outbox.Keepalive{Env: r.Env, Session: func() uint64 { return session }, Router: r}, r
 }
 
 func TestKeepalivesAreSentWhileTheSessionHasALease(t *testing.T) {
 	for _, c := range []struct {
-		lifetime fsm.OperationKind
+		lifetime protocol.OperationKind
 		lost     int
 		want     []int
-	}{{fsm.OpExpire, 0, nil}, {fsm.OpEphemeral, 0, []int{0, 20, 40}}, {fsm.OpEphemeral, 2, []int{0, 3, 6, 20, 40}}} {
+	}{{protocol.OpExpire, 0, nil}, {protocol.OpEphemeral, 0, []int{0, 20, 40}}, {protocol.OpEphemeral, 2, []int{0, 3, 6, 20, 40}}} {
 		synctest.Test(t, func(t *testing.T) {
 			k, r := newKeepalive(t, c.lifetime, c.lost)
 			r.Elect("b")
@@ -60,7 +60,7 @@ func TestKeepalivesAreSentWhileTheSessionHasALease(t *testing.T) {
 
 func TestRevokeRetriesWhileThereIsALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k, r := newKeepalive(t, fsm.OpEphemeral, 2)
+		k, r := newKeepalive(t, protocol.OpEphemeral, 2)
 		if err := k.Revoke(t.Context()); !errors.Is(err, errs.ErrNoLeader) {
 			t.Errorf("Revoke without a leader = %v", err)
 		}

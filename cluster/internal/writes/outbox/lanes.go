@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/resources/account"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // lane is one of the two queues of an outbox. Bulk writes can queue up for as long as the node has
@@ -24,13 +24,13 @@ const (
 // classify returns the lane of a write, and whether it may be rejected for lack of memory. Only a bulk
 // write that no recipe has marked as consuming may be. Each of the others has a caller that waits,
 // which bounds their number.
-func classify(kind fsm.Kind, body []byte) (_ lane, rejectable bool) {
+func classify(kind protocol.Kind, body []byte) (_ lane, rejectable bool) {
 	if len(body) <= account.SmallJob {
 		return express, false
-	} else if kind != fsm.KindApply {
+	} else if kind != protocol.KindApply {
 		return bulk, true
 	}
-	growth := fsm.BodyGrowth(body)
+	growth := protocol.BodyGrowth(body)
 	if growth.Values == 0 {
 		return express, false
 	}

@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -26,9 +26,9 @@ func newAccount() *account.Account {
 	return a
 }
 
-func bodyOf(t *testing.T, operations ...fsm.Operation) []byte {
+func bodyOf(t *testing.T, operations ...protocol.Operation) []byte {
 	t.Helper()
-	body, err := fsm.EncodeBody(fsm.Transaction{Operations: operations})
+	body, err := protocol.EncodeBody(protocol.Transaction{Operations: operations})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,12 +36,12 @@ func bodyOf(t *testing.T, operations ...fsm.Operation) []byte {
 }
 
 // largeSet takes just under 1 MiB.
-var largeSet = fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"a"}, Value: tree.StringValue(strings.Repeat("x", mib-100))}
+var largeSet = protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"a"}, Value: tree.StringValue(strings.Repeat("x", mib-100))}
 
 func bulkBody(t *testing.T) []byte { return bodyOf(t, largeSet) }
 
-func declare(need fsm.Need) fsm.Operation {
-	return fsm.Declare{Path: tree.Path{"a"}, Kind: "queue", Class: fsm.ClassProgress, Need: need}.Operation()
+func declare(need protocol.Need) protocol.Operation {
+	return protocol.Declare{Path: tree.Path{"a"}, Kind: "queue", Class: protocol.ClassProgress, Need: need}.Operation()
 }
 
 // submitAll submits a body from n goroutines, and returns how many got ErrBusy without waiting.
@@ -49,7 +49,7 @@ func submitAll(ctx context.Context, o *Outbox, n int, body []byte) int {
 	var busy atomic.Int64
 	for range n {
 		go func() {
-			if _, err := o.Submit(ctx, fsm.KindApply, body); errors.Is(err, errs.ErrBusy) {
+			if _, err := o.Submit(ctx, protocol.KindApply, body); errors.Is(err, errs.ErrBusy) {
 				busy.Add(1)
 			}
 		}()
@@ -59,7 +59,7 @@ func submitAll(ctx context.Context, o *Outbox, n int, body []byte) int {
 }
 
 func TestFullAccountRejectsOnlyBulkWrites(t *testing.T) {
-	renewal := fsm.Operation{Kind: fsm.OpExpire, Path: tree.Path{strings.Repeat("k", 100)}, Value: tree.IntValue(1000)}
+	renewal := protocol.Operation{Kind: protocol.OpExpire, Path: tree.Path{strings.Repeat("k", 100)}, Value: tree.IntValue(1000)}
 	for occupied, want := range map[int64]int{0: 8 + 16, 10 * mib: 8 + 6, 100 * mib: 8} {
 		synctest.Test(t, func(t *testing.T) {
 			o := newOutbox(new(scripted)) // Run is not started
@@ -71,14 +71,14 @@ func TestFullAccountRejectsOnlyBulkWrites(t *testing.T) {
 			}
 			for name, body := range map[string][]byte{
 				"a small write":            setBody(t),
-				"many renewals":            bodyOf(t, slices.Repeat([]fsm.Operation{renewal}, 4000)...),
-				"the move of a large task": bodyOf(t, declare(fsm.NeedRoom), largeSet),
+				"many renewals":            bodyOf(t, slices.Repeat([]protocol.Operation{renewal}, 4000)...),
+				"the move of a large task": bodyOf(t, declare(protocol.NeedRoom), largeSet),
 			} {
 				if submitAll(ctx, o, 2, body) > 0 {
 					t.Errorf("%s: rejected beside %d MiB of other work", name, occupied/mib)
 				}
 			}
-			if submitAll(ctx, o, 1, bodyOf(t, declare(fsm.NeedNone), largeSet)) == 0 {
+			if submitAll(ctx, o, 1, bodyOf(t, declare(protocol.NeedNone), largeSet)) == 0 {
 				t.Errorf("a large new task was queued beside %d MiB of other work", occupied/mib)
 			}
 			if _, bytes := o.Waiting(); a.Stats().Used[account.Writes] != int64(bytes) {
@@ -104,17 +104,17 @@ func TestBufferedWritesLeaveTheCapacityToReads(t *testing.T) {
 }
 
 func TestLanesTakeTurns(t *testing.T) {
-	router := &scripted{attempt: func(_ int, commands []fsm.Command) (propose.Result, error) {
+	router := &scripted{attempt: func(_ int, commands []protocol.Command) (propose.Result, error) {
 		time.Sleep(time.Second)
 		return accepted(commands)
 	}}
-	large, small := bulkBody(t), bodyOf(t, fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"a"}, Value: tree.StringValue(strings.Repeat("x", 30<<10))})
+	large, small := bulkBody(t), bodyOf(t, protocol.Operation{Kind: protocol.OpSet, Path: tree.Path{"a"}, Value: tree.StringValue(strings.Repeat("x", 30<<10))})
 	for _, c := range []struct {
 		backlog, last []byte
 	}{{large, small}, {small, large}} {
 		withOutbox(t, router, func(t *testing.T, o *Outbox) {
 			submitAll(t.Context(), o, 24*mib/len(c.backlog), c.backlog)
-			if _, err := o.Submit(t.Context(), fsm.KindApply, c.last); err != nil {
+			if _, err := o.Submit(t.Context(), protocol.KindApply, c.last); err != nil {
 				t.Fatal(err)
 			}
 			if _, bytes := o.Waiting(); bytes < 4*mib {

@@ -12,7 +12,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
@@ -28,7 +28,7 @@ const (
 // scripted is a router whose responses the test controls.
 type scripted struct {
 	// attempt is called for each attempt, except those that open a session.
-	attempt func(number int, commands []fsm.Command) (propose.Result, error)
+	attempt func(number int, commands []protocol.Command) (propose.Result, error)
 	// opened counts the sessions.
 	opened   uint64
 	attempts atomic.Int64
@@ -43,15 +43,15 @@ func (s *scripted) Await(ctx context.Context) (string, error) {
 }
 
 func (s *scripted) Route(ctx context.Context, _ string, encoded [][]byte) (propose.Result, error) {
-	var commands []fsm.Command
+	var commands []protocol.Command
 	for _, data := range encoded {
-		command, err := fsm.DecodeCommand(data)
+		command, err := protocol.DecodeCommand(data)
 		if err != nil {
 			return propose.Result{}, err
 		}
-		if command.Kind == fsm.KindOpenSession {
+		if command.Kind == protocol.KindOpenSession {
 			s.opened++
-			return propose.Result{Answers: []fsm.Answer{{Detail: s.opened}}}, nil
+			return propose.Result{Answers: []protocol.Answer{{Detail: s.opened}}}, nil
 		}
 		commands = append(commands, command)
 	}
@@ -78,10 +78,10 @@ func newOutbox(s *scripted) *Outbox {
 }
 
 // accepted returns a success for each command, with its sequence number as the revision.
-func accepted(commands []fsm.Command) (propose.Result, error) {
+func accepted(commands []protocol.Command) (propose.Result, error) {
 	var result propose.Result
 	for _, command := range commands {
-		result.Answers = append(result.Answers, fsm.Answer{Revision: command.Header.Sequence})
+		result.Answers = append(result.Answers, protocol.Answer{Revision: command.Header.Sequence})
 	}
 	return result, nil
 }
@@ -100,7 +100,7 @@ func withOutbox(t *testing.T, router *scripted, test func(t *testing.T, o *Outbo
 
 func setBody(t *testing.T) []byte {
 	t.Helper()
-	body, err := fsm.EncodeBody(fsm.Transaction{Operations: []fsm.Operation{{Kind: fsm.OpSet, Path: tree.Path{"a"}}}})
+	body, err := protocol.EncodeBody(protocol.Transaction{Operations: []protocol.Operation{{Kind: protocol.OpSet, Path: tree.Path{"a"}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,8 +108,8 @@ func setBody(t *testing.T) []byte {
 }
 
 func TestAttemptsRepeatTheSameNumber(t *testing.T) {
-	var seen []fsm.Header
-	router := &scripted{attempt: func(number int, commands []fsm.Command) (propose.Result, error) {
+	var seen []protocol.Header
+	router := &scripted{attempt: func(number int, commands []protocol.Command) (propose.Result, error) {
 		seen = append(seen, commands[0].Header)
 		if number < 4 {
 			return propose.Result{}, errors.New("connection lost")
@@ -117,7 +117,7 @@ func TestAttemptsRepeatTheSameNumber(t *testing.T) {
 		return accepted(commands)
 	}}
 	withOutbox(t, router, func(t *testing.T, o *Outbox) {
-		answer, err := o.Submit(t.Context(), fsm.KindApply, setBody(t))
+		answer, err := o.Submit(t.Context(), protocol.KindApply, setBody(t))
 		if err != nil || answer.Revision != 1 {
 			t.Errorf("answer %+v, %v", answer, err)
 		}
@@ -130,7 +130,7 @@ func TestAttemptsRepeatTheSameNumber(t *testing.T) {
 func TestFloorRisesWhenTheOldestBatchIsAnswered(t *testing.T) {
 	var stuck chan struct{} // made in the bubble
 	var floors []uint64
-	router := &scripted{attempt: func(number int, commands []fsm.Command) (propose.Result, error) {
+	router := &scripted{attempt: func(number int, commands []protocol.Command) (propose.Result, error) {
 		floors = append(floors, commands[0].Header.Floor)
 		if number == 1 {
 			<-stuck
@@ -139,16 +139,16 @@ func TestFloorRisesWhenTheOldestBatchIsAnswered(t *testing.T) {
 	}}
 	withOutbox(t, router, func(t *testing.T, o *Outbox) {
 		stuck = make(chan struct{})
-		go o.Submit(t.Context(), fsm.KindApply, setBody(t))
+		go o.Submit(t.Context(), protocol.KindApply, setBody(t))
 		synctest.Wait()
 		for range 3 {
-			if _, err := o.Submit(t.Context(), fsm.KindApply, setBody(t)); err != nil {
+			if _, err := o.Submit(t.Context(), protocol.KindApply, setBody(t)); err != nil {
 				t.Fatal(err)
 			}
 		}
 		close(stuck)
 		synctest.Wait()
-		if _, err := o.Submit(t.Context(), fsm.KindApply, setBody(t)); err != nil {
+		if _, err := o.Submit(t.Context(), protocol.KindApply, setBody(t)); err != nil {
 			t.Fatal(err)
 		}
 		if fmt.Sprint(floors) != "[1 1 1 1 5]" {
@@ -169,7 +169,7 @@ func TestContextThatEnds(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			router := &scripted{attempt: func(number int, _ []fsm.Command) (propose.Result, error) {
+			router := &scripted{attempt: func(number int, _ []protocol.Command) (propose.Result, error) {
 				if number == 1 {
 					return propose.Result{}, c.first
 				}
@@ -178,7 +178,7 @@ func TestContextThatEnds(t *testing.T) {
 			withOutbox(t, router, func(t *testing.T, o *Outbox) {
 				ctx, cancel := context.WithTimeout(t.Context(), betweenRetries)
 				defer cancel()
-				_, err := o.Submit(ctx, fsm.KindApply, setBody(t))
+				_, err := o.Submit(ctx, protocol.KindApply, setBody(t))
 				if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errs.ErrOutcomeUnknown) != c.unknown {
 					t.Errorf("%v; outcome unknown should be %v", err, c.unknown)
 				}
@@ -198,19 +198,19 @@ func TestContextThatEnds(t *testing.T) {
 // TestContextThatEndsDuringAnAttempt checks that the outcome is unknown while an attempt is in flight,
 // and that Outcome reports the write as canceled once that attempt is known not to have arrived.
 func TestContextThatEndsDuringAnAttempt(t *testing.T) {
-	router := &scripted{attempt: func(int, []fsm.Command) (propose.Result, error) {
+	router := &scripted{attempt: func(int, []protocol.Command) (propose.Result, error) {
 		time.Sleep(2 * time.Second)
 		return propose.Result{}, propose.NotProposed(errors.New("connection lost"))
 	}}
 	withOutbox(t, router, func(t *testing.T, o *Outbox) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := o.Submit(ctx, fsm.KindApply, setBody(t))
+		_, err := o.Submit(ctx, protocol.KindApply, setBody(t))
 		unknown, ok := errors.AsType[*unknownOutcome](err)
 		if !ok {
 			t.Fatalf("the outcome should be unknown: %v", err)
 		}
-		if answer, err := o.Outcome(t.Context(), unknown.ID); err != nil || answer.Code != fsm.CodeGivenUp {
+		if answer, err := o.Outcome(t.Context(), unknown.ID); err != nil || answer.Code != protocol.CodeGivenUp {
 			t.Errorf("its outcome is %+v, %v", answer, err)
 		}
 	})
@@ -221,8 +221,8 @@ func TestContextThatEndsDuringAnAttempt(t *testing.T) {
 func TestAbandonedWriteIsResolved(t *testing.T) {
 	var applies, resolves atomic.Int64
 	var free atomic.Bool
-	router := &scripted{attempt: func(number int, commands []fsm.Command) (propose.Result, error) {
-		if commands[0].Kind == fsm.KindApply {
+	router := &scripted{attempt: func(number int, commands []protocol.Command) (propose.Result, error) {
+		if commands[0].Kind == protocol.KindApply {
 			applies.Add(1)
 		} else {
 			resolves.Add(1)
@@ -230,12 +230,12 @@ func TestAbandonedWriteIsResolved(t *testing.T) {
 		if !free.Load() {
 			return propose.Result{}, errors.New("connection lost")
 		}
-		return propose.Result{Answers: []fsm.Answer{{Code: fsm.CodeGivenUp}}}, nil
+		return propose.Result{Answers: []protocol.Answer{{Code: protocol.CodeGivenUp}}}, nil
 	}}
 	withOutbox(t, router, func(t *testing.T, o *Outbox) {
 		ctx, cancel := context.WithTimeout(t.Context(), betweenRetries)
 		defer cancel()
-		_, err := o.Submit(ctx, fsm.KindApply, setBody(t))
+		_, err := o.Submit(ctx, protocol.KindApply, setBody(t))
 		unknown, ok := errors.AsType[*unknownOutcome](err)
 		if !ok {
 			t.Fatal(err)
@@ -248,7 +248,7 @@ func TestAbandonedWriteIsResolved(t *testing.T) {
 		free.Store(true)
 		w := o.findIndeterminate(unknown.ID)
 		<-w.done
-		if w.answer.Code != fsm.CodeGivenUp || w.err != nil {
+		if w.answer.Code != protocol.CodeGivenUp || w.err != nil {
 			t.Errorf("its outcome is %+v, %v", w.answer, w.err)
 		}
 	})
@@ -265,25 +265,25 @@ func TestOldestIndeterminateWriteIsEvictedFirst(t *testing.T) {
 }
 
 func TestEvictedSession(t *testing.T) {
-	evicted := func(commands []fsm.Command) (propose.Result, error) {
-		return propose.Result{Answers: []fsm.Answer{{Code: fsm.CodeUnknownSession}}}, nil
+	evicted := func(commands []protocol.Command) (propose.Result, error) {
+		return propose.Result{Answers: []protocol.Answer{{Code: protocol.CodeUnknownSession}}}, nil
 	}
 	t.Run("of a write that was not sent before is replaced", func(t *testing.T) {
-		router := &scripted{attempt: func(number int, commands []fsm.Command) (propose.Result, error) {
+		router := &scripted{attempt: func(number int, commands []protocol.Command) (propose.Result, error) {
 			if commands[0].Header.Session == 1 {
 				return evicted(commands)
 			}
 			return accepted(commands)
 		}}
 		withOutbox(t, router, func(t *testing.T, o *Outbox) {
-			if _, err := o.Submit(t.Context(), fsm.KindApply, setBody(t)); err != nil || router.opened != 2 {
+			if _, err := o.Submit(t.Context(), protocol.KindApply, setBody(t)); err != nil || router.opened != 2 {
 				t.Errorf("%v, with %d sessions", err, router.opened)
 			}
 		})
 	})
 	t.Run("of a write that was abandoned on its way gives it up", func(t *testing.T) {
 		var arrived chan struct{} // made in the bubble
-		router := &scripted{attempt: func(number int, commands []fsm.Command) (propose.Result, error) {
+		router := &scripted{attempt: func(number int, commands []protocol.Command) (propose.Result, error) {
 			<-arrived
 			return evicted(commands)
 		}}
@@ -291,7 +291,7 @@ func TestEvictedSession(t *testing.T) {
 			arrived = make(chan struct{})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			_, err := o.Submit(ctx, fsm.KindApply, setBody(t))
+			_, err := o.Submit(ctx, protocol.KindApply, setBody(t))
 			unknown, ok := errors.AsType[*unknownOutcome](err)
 			if !ok {
 				t.Fatal(err)
@@ -299,20 +299,20 @@ func TestEvictedSession(t *testing.T) {
 			close(arrived)
 			w := o.findIndeterminate(unknown.ID)
 			<-w.done
-			if w.answer.Code != fsm.CodeGivenUp {
+			if w.answer.Code != protocol.CodeGivenUp {
 				t.Errorf("its outcome is %+v, %v", w.answer, w.err)
 			}
 		})
 	})
 	t.Run("of a write that may be in the log leaves its outcome unknown", func(t *testing.T) {
-		router := &scripted{attempt: func(number int, commands []fsm.Command) (propose.Result, error) {
+		router := &scripted{attempt: func(number int, commands []protocol.Command) (propose.Result, error) {
 			if number == 1 {
 				return propose.Result{}, errors.New("connection lost")
 			}
 			return evicted(commands)
 		}}
 		withOutbox(t, router, func(t *testing.T, o *Outbox) {
-			if _, err := o.Submit(t.Context(), fsm.KindApply, setBody(t)); !errors.Is(err, errs.ErrOutcomeUnknown) {
+			if _, err := o.Submit(t.Context(), protocol.KindApply, setBody(t)); !errors.Is(err, errs.ErrOutcomeUnknown) {
 				t.Errorf("%v, want ErrOutcomeUnknown", err)
 			}
 		})
@@ -324,12 +324,12 @@ func TestEvictedSession(t *testing.T) {
 func TestWindowOfTheStateMachineIsNotExceeded(t *testing.T) {
 	tier.Slow(t)
 	var stuck chan struct{} // made in the bubble
-	router := &scripted{attempt: func(number int, commands []fsm.Command) (propose.Result, error) {
+	router := &scripted{attempt: func(number int, commands []protocol.Command) (propose.Result, error) {
 		if number == 1 {
 			<-stuck
 		}
 		for _, command := range commands {
-			if h := command.Header; h.Sequence-h.Floor >= fsm.MaxWindow {
+			if h := command.Header; h.Sequence-h.Floor >= protocol.MaxWindow {
 				return propose.Result{}, fmt.Errorf("sequence %d with floor %d", h.Sequence, h.Floor)
 			}
 		}
@@ -339,10 +339,10 @@ func TestWindowOfTheStateMachineIsNotExceeded(t *testing.T) {
 		stuck = make(chan struct{})
 		body := setBody(t)
 		var returned atomic.Int64
-		const writes = fsm.MaxWindow + 10*batchCommands
+		const writes = protocol.MaxWindow + 10*batchCommands
 		for range writes {
 			go func() {
-				if _, err := o.Submit(t.Context(), fsm.KindApply, body); err != nil {
+				if _, err := o.Submit(t.Context(), protocol.KindApply, body); err != nil {
 					t.Error(err)
 				}
 				returned.Add(1)
@@ -352,7 +352,7 @@ func TestWindowOfTheStateMachineIsNotExceeded(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		if n := returned.Load(); n >= fsm.MaxWindow {
+		if n := returned.Load(); n >= protocol.MaxWindow {
 			t.Errorf("%d writes were answered behind one that is not", n)
 		}
 		close(stuck)
@@ -366,7 +366,7 @@ func TestWindowOfTheStateMachineIsNotExceeded(t *testing.T) {
 func TestWritesAreBatchedWhileOthersAreInFlight(t *testing.T) {
 	var release chan struct{} // made in the bubble
 	var sizes []int
-	router := &scripted{attempt: func(number int, commands []fsm.Command) (propose.Result, error) {
+	router := &scripted{attempt: func(number int, commands []protocol.Command) (propose.Result, error) {
 		sizes = append(sizes, len(commands))
 		<-release
 		return accepted(commands)
@@ -375,7 +375,7 @@ func TestWritesAreBatchedWhileOthersAreInFlight(t *testing.T) {
 		release = make(chan struct{})
 		body := setBody(t)
 		for i := range batchesInFlight + 100 {
-			go o.Submit(context.Background(), fsm.KindApply, body)
+			go o.Submit(context.Background(), protocol.KindApply, body)
 			if i < batchesInFlight {
 				synctest.Wait() // so each of the first writes is its own batch
 			}
@@ -392,20 +392,20 @@ func TestWritesAreBatchedWhileOthersAreInFlight(t *testing.T) {
 
 func TestWriteBehindFullSlotsIsRefusedWithoutALeader(t *testing.T) {
 	router := &scripted{}
-	router.attempt = func(int, []fsm.Command) (propose.Result, error) {
+	router.attempt = func(int, []protocol.Command) (propose.Result, error) {
 		router.noLeader.Store(true)
 		return propose.Result{}, errors.New("connection lost")
 	}
 	withOutbox(t, router, func(t *testing.T, o *Outbox) {
 		for range batchesInFlight {
-			go o.Submit(context.Background(), fsm.KindApply, setBody(t))
+			go o.Submit(context.Background(), protocol.KindApply, setBody(t))
 			synctest.Wait()
 			router.noLeader.Store(false)
 		}
 		router.noLeader.Store(true)
 		time.Sleep(time.Second)
 		began := time.Now()
-		if _, err := o.Submit(context.Background(), fsm.KindApply, setBody(t)); !errors.Is(err, errs.ErrNoLeader) {
+		if _, err := o.Submit(context.Background(), protocol.KindApply, setBody(t)); !errors.Is(err, errs.ErrNoLeader) {
 			t.Errorf("%v, want ErrNoLeader", err)
 		}
 		if took := time.Since(began); took > 1200*time.Millisecond {
@@ -418,19 +418,19 @@ func TestWritesEndWhenNoDeliveryCanBeStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOutbox(&scripted{})
 		go o.Run(t.Context(), func(func(context.Context)) bool { return false })
-		if _, err := o.Submit(context.Background(), fsm.KindApply, setBody(t)); !errors.Is(err, errs.ErrClosed) || errors.Is(err, errs.ErrOutcomeUnknown) {
+		if _, err := o.Submit(context.Background(), protocol.KindApply, setBody(t)); !errors.Is(err, errs.ErrClosed) || errors.Is(err, errs.ErrOutcomeUnknown) {
 			t.Errorf("%v, want ErrClosed", err)
 		}
 	})
 }
 
 func TestWriteThatFindsNoLeaderIsRefusedAfterItsOwnWait(t *testing.T) {
-	router := &scripted{attempt: func(_ int, commands []fsm.Command) (propose.Result, error) { return accepted(commands) }}
+	router := &scripted{attempt: func(_ int, commands []protocol.Command) (propose.Result, error) { return accepted(commands) }}
 	router.noLeader.Store(true)
 	withOutbox(t, router, func(t *testing.T, o *Outbox) {
 		rejected := func() {
 			began := time.Now()
-			if _, err := o.Submit(context.Background(), fsm.KindApply, setBody(t)); !errors.Is(err, errs.ErrNoLeader) {
+			if _, err := o.Submit(context.Background(), protocol.KindApply, setBody(t)); !errors.Is(err, errs.ErrNoLeader) {
 				t.Errorf("%v, want ErrNoLeader", err)
 			}
 			if took := time.Since(began); took != time.Second {
@@ -441,7 +441,7 @@ func TestWriteThatFindsNoLeaderIsRefusedAfterItsOwnWait(t *testing.T) {
 		time.Sleep(900 * time.Millisecond)
 		rejected()
 		router.noLeader.Store(false)
-		if _, err := o.Submit(t.Context(), fsm.KindApply, setBody(t)); err != nil {
+		if _, err := o.Submit(t.Context(), protocol.KindApply, setBody(t)); err != nil {
 			t.Errorf("with a leader: %v", err)
 		}
 	})

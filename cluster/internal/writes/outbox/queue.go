@@ -21,7 +21,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/scheduling"
 	"example.com/gstate/cluster/internal/writes/author"
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -123,7 +123,7 @@ type Router interface {
 
 // write is one pending write.
 type write struct {
-	kind   fsm.Kind
+	kind   protocol.Kind
 	body   []byte
 	author string
 	since  time.Time
@@ -138,7 +138,7 @@ type write struct {
 	state atomic.Int32
 	// done has capacity 1, and gets a value when answer and err are set.
 	done   chan struct{}
-	answer fsm.Answer
+	answer protocol.Answer
 	err    error
 }
 
@@ -162,13 +162,13 @@ func New(opt Options) *Outbox {
 
 // Submit sends one exactly-once command, and waits for its result until ctx is done. The error matches
 // ErrOutcomeUnknown if the command may have been applied. The caller may reuse body only if the error is nil.
-func (o *Outbox) Submit(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
+func (o *Outbox) Submit(ctx context.Context, kind protocol.Kind, body []byte) (protocol.Answer, error) {
 	w := o.spare.Get().(*write)
 	w.kind, w.body, w.author, w.since = kind, body, cmp.Or(author.Of(ctx), o.opt.Author), time.Now()
 	w.lane, w.rejectable = classify(kind, body)
 	if err := o.enqueue(ctx, w); err != nil {
 		o.report(ctx, Trace{Queued: w.since, Err: err})
-		return fsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	defer o.leave()
 	trace := Trace{Queued: w.since}
@@ -189,7 +189,7 @@ func (o *Outbox) report(ctx context.Context, trace Trace) {
 }
 
 // await waits for the result of a write, and fills in the trace. The caller must not use w afterwards.
-func (o *Outbox) await(ctx context.Context, w *write, trace *Trace) (fsm.Answer, error) {
+func (o *Outbox) await(ctx context.Context, w *write, trace *Trace) (protocol.Answer, error) {
 	select {
 	case <-w.done:
 		if w.times != nil {
@@ -203,11 +203,11 @@ func (o *Outbox) await(ctx context.Context, w *write, trace *Trace) (fsm.Answer,
 	}
 	if w.state.Swap(writeAbandoned) == writeWaiting {
 		o.noteAbandoned()
-		return fsm.Answer{}, o.opt.Leaders.ExplainWait(context.Cause(ctx))
+		return protocol.Answer{}, o.opt.Leaders.ExplainWait(context.Cause(ctx))
 	}
 	o.retainIndeterminate(w)
 	trace.ID, trace.Sent = w.id, w.times.sent // the other timestamps may be written concurrently
-	return fsm.Answer{}, o.opt.UnknownOutcome(w.id, context.Cause(ctx))
+	return protocol.Answer{}, o.opt.UnknownOutcome(w.id, context.Cause(ctx))
 }
 
 func (o *Outbox) enqueue(ctx context.Context, w *write) error {
@@ -280,7 +280,7 @@ func (o *Outbox) putBack(writes []*write) {
 		if w.state.CompareAndSwap(writeSent, writeWaiting) {
 			return false
 		}
-		w.finish(fsm.Answer{Code: fsm.CodeGivenUp}, nil)
+		w.finish(protocol.Answer{Code: protocol.CodeGivenUp}, nil)
 		return true
 	})
 	o.mu.queue.putBack(writes)
@@ -314,7 +314,7 @@ func (o *Outbox) reject(match func(*write) bool, err error) {
 	rejected := o.mu.queue.remove(match)
 	o.mu.Unlock()
 	for _, w := range rejected {
-		w.finish(fsm.Answer{}, err)
+		w.finish(protocol.Answer{}, err)
 	}
 }
 
@@ -329,7 +329,7 @@ func (o *Outbox) Close(err error) {
 
 // finish delivers the result to the caller. It drops the body, because the write
 // may be retained for Outcome. It must be the outbox's last use of w, which may become another write at once.
-func (w *write) finish(answer fsm.Answer, err error) {
+func (w *write) finish(answer protocol.Answer, err error) {
 	w.answer, w.err, w.body = answer, err, nil
 	w.done <- struct{}{}
 }
@@ -349,10 +349,10 @@ var failureReasons = [...]struct {
 	{errs.ErrOutcomeUnknown, "outcome_unknown"},
 	{tree.ErrNotFound, "not_found"},
 	{tree.ErrExists, "exists"},
-	{fsm.ErrWrongKind, "wrong_kind"},
-	{fsm.ErrConflict, "conflict"},
+	{protocol.ErrWrongKind, "wrong_kind"},
+	{protocol.ErrConflict, "conflict"},
 	{tree.ErrTooLarge, "too_large"},
-	{fsm.ErrQuota, "quota"},
+	{protocol.ErrQuota, "quota"},
 	{errs.ErrLevel, "level"},
 	{tree.ErrInvalid, "invalid"},
 	{errs.ErrBusy, "busy"},

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // submitMany makes enough writes that every spare write and buffer is used again.
@@ -17,7 +17,7 @@ func submitMany(t *testing.T, o *Outbox) {
 	t.Helper()
 	var last uint64
 	for range 50 {
-		answer, err := o.Submit(t.Context(), fsm.KindApply, setBody(t))
+		answer, err := o.Submit(t.Context(), protocol.KindApply, setBody(t))
 		if err != nil || answer.Revision <= last {
 			t.Fatalf("answer %+v after revision %d, %v", answer, last, err)
 		}
@@ -32,7 +32,7 @@ type keepingRouter struct {
 }
 
 func (r *keepingRouter) Route(ctx context.Context, leader string, commands [][]byte) (propose.Result, error) {
-	if r.kept != nil || fsm.Kind(commands[0][0]) != fsm.KindApply {
+	if r.kept != nil || protocol.Kind(commands[0][0]) != protocol.KindApply {
 		return r.scripted.Route(ctx, leader, commands)
 	}
 	r.kept, r.copied = commands, [][]byte{bytes.Clone(commands[0])}
@@ -40,7 +40,7 @@ func (r *keepingRouter) Route(ctx context.Context, leader string, commands [][]b
 }
 
 func TestCommandsOfAFailedAttemptAreNotOverwritten(t *testing.T) {
-	router := &keepingRouter{scripted: &scripted{attempt: func(_ int, commands []fsm.Command) (propose.Result, error) {
+	router := &keepingRouter{scripted: &scripted{attempt: func(_ int, commands []protocol.Command) (propose.Result, error) {
 		return accepted(commands)
 	}}}
 	withOutbox(t, router.scripted, func(t *testing.T, o *Outbox) {
@@ -53,7 +53,7 @@ func TestCommandsOfAFailedAttemptAreNotOverwritten(t *testing.T) {
 }
 
 func TestAbandonedWriteKeepsItsOutcomeBesideLaterWrites(t *testing.T) {
-	router := &scripted{attempt: func(number int, commands []fsm.Command) (propose.Result, error) {
+	router := &scripted{attempt: func(number int, commands []protocol.Command) (propose.Result, error) {
 		if number == 1 {
 			time.Sleep(2 * time.Second)
 		}
@@ -62,7 +62,7 @@ func TestAbandonedWriteKeepsItsOutcomeBesideLaterWrites(t *testing.T) {
 	withOutbox(t, router, func(t *testing.T, o *Outbox) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := o.Submit(ctx, fsm.KindApply, setBody(t))
+		_, err := o.Submit(ctx, protocol.KindApply, setBody(t))
 		unknown, ok := errors.AsType[*unknownOutcome](err)
 		if !ok {
 			t.Fatal(err)

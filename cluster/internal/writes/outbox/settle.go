@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/writes/propose"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // A follower that receives announcements (package commitnotice) applies its own batch one round trip before
@@ -35,7 +35,7 @@ func (o *Outbox) swapOffered(b *batch, offered bool) (was bool) {
 }
 
 // AnswerOf has the signature of fsm.Machine.AnswerOf.
-type AnswerOf func(session, sequence uint64) (answer fsm.Answer, found bool)
+type AnswerOf func(session, sequence uint64) (answer protocol.Answer, found bool)
 
 // Settle completes the batches that this node has applied, without waiting for the leader's response.
 // Call it after the state has been published, so that callers can read their own writes. It does not block.
@@ -52,7 +52,7 @@ func (o *Outbox) Settle(answerOf AnswerOf) {
 }
 
 // takeApplied takes over an offered batch whose writes all have results, if there is one.
-func (o *Outbox) takeApplied(answerOf AnswerOf) (*batch, []fsm.Answer) {
+func (o *Outbox) takeApplied(answerOf AnswerOf) (*batch, []protocol.Answer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, b := range o.mu.session.pending {
@@ -70,10 +70,10 @@ func (o *Outbox) takeApplied(answerOf AnswerOf) (*batch, []fsm.Answer) {
 
 // storedAnswers returns the results of all writes, or nil. It also returns nil if a write was canceled, because
 // only the leader knows whether that stands for a rejection; see memory.Limiter.
-func (b *batch) storedAnswers(answerOf AnswerOf) (answers []fsm.Answer) {
+func (b *batch) storedAnswers(answerOf AnswerOf) (answers []protocol.Answer) {
 	for i, w := range b.writes {
 		answer, found := answerOf(b.session, w.id.Sequence)
-		if !found || answer.Code == fsm.CodeGivenUp {
+		if !found || answer.Code == protocol.CodeGivenUp {
 			return nil
 		}
 		answers = append(slices.Grow(answers, len(b.writes)-i), answer)

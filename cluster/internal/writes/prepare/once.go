@@ -1,7 +1,7 @@
 package prepare
 
 import (
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -15,20 +15,20 @@ type Group struct {
 
 // Mispredicted reports whether a response to the caller's command rejects the prediction for a marker.
 // If so, the next preparation uses what the response shows.
-func (w *Write) Mispredicted(answer fsm.Answer) bool {
+func (w *Write) Mispredicted(answer protocol.Answer) bool {
 	at := Position{answer.Else, failedIndex(answer, &w.Command)}
 	group, found := w.Groups[at]
-	if !found || answer.Code != fsm.CodeExists && answer.Code != fsm.CodeNotFound {
+	if !found || answer.Code != protocol.CodeExists && answer.Code != protocol.CodeNotFound {
 		return false
 	}
-	group.known, group.exists = true, answer.Code == fsm.CodeExists
+	group.known, group.exists = true, answer.Code == protocol.CodeExists
 	w.Groups[at] = group
 	return true
 }
 
 // placeholder replaces each operation of a duplicate. It changes nothing, and fails if the marker is missing.
-func placeholder(marker tree.Path) fsm.Operation {
-	return fsm.Operation{Kind: fsm.OpUpdate, Path: marker, Value: tree.BoolValue(true)}
+func placeholder(marker tree.Path) protocol.Operation {
+	return protocol.Operation{Kind: protocol.OpUpdate, Path: marker, Value: tree.BoolValue(true)}
 }
 
 // predictor follows the operations of one branch, and predicts which groups are duplicates.
@@ -43,14 +43,14 @@ type predictor struct {
 }
 
 // next reports whether o is part of a duplicate, and returns that group's marker.
-func (p *predictor) next(at Position, o *fsm.Operation) (marker tree.Path, dropped bool) {
+func (p *predictor) next(at Position, o *protocol.Operation) (marker tree.Path, dropped bool) {
 	if len(p.groups) == 0 || at.Index < p.end {
 		return p.marker, at.Index < p.end
 	}
 	if p.written == nil {
 		p.written = map[string]bool{}
 	}
-	if o.Kind == fsm.OpRemove || o.Kind == fsm.OpDelete {
+	if o.Kind == protocol.OpRemove || o.Kind == protocol.OpDelete {
 		p.written[o.Path.String()] = false
 	}
 	group, found := p.groups[at]

@@ -4,35 +4,36 @@ import (
 	"slices"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
 // The state machine refuses to make the entry of a recipe permanent, but it does not know the recipes' layouts.
-// Each fsm.OpPersist therefore says, in Protected, where the recipe is of which its item would be an entry.
+// Each protocol.OpPersist therefore says, in Protected, where the recipe is of which its item would be an entry.
 
-// persists reports whether operations, or their on-leave operations, include an fsm.OpPersist.
-func persists(operations []fsm.Operation) bool {
+// persists reports whether operations, or their on-leave operations, include an protocol.OpPersist.
+func persists(operations []protocol.Operation) bool {
 	for i := range operations {
-		if operations[i].Kind == fsm.OpPersist || persists(operations[i].Leave) {
+		if operations[i].Kind == protocol.OpPersist || persists(operations[i].Leave) {
 			return true
 		}
 	}
 	return false
 }
 
-// protectEntries sets Protected in each fsm.OpPersist. It modifies operations, but copies their on-leave operations.
-func protectEntries(state *fsm.State, operations []fsm.Operation) {
+// protectEntries sets Protected in each protocol.OpPersist. It modifies operations, but copies their on-leave operations.
+func protectEntries(state *fsm.State, operations []protocol.Operation) {
 	var written tree.Path
 	for i := range operations {
 		o := &operations[i]
 		switch {
-		case o.Kind == fsm.OpCreate:
+		case o.Kind == protocol.OpCreate:
 			written = o.Path.Child("") // no generated key is a fixed key of a recipe
-		case o.Kind != fsm.OpDeclare && !o.OfWritten():
+		case o.Kind != protocol.OpDeclare && !o.OfWritten():
 			written = o.Path
 		}
-		if o.Kind == fsm.OpPersist {
+		if o.Kind == protocol.OpPersist {
 			o.Protected = uint8(recipeDepth(state, written))
 		} else if persists(o.Leave) {
 			o.Leave = slices.Clone(o.Leave)

@@ -1,7 +1,7 @@
 package prepare
 
 import (
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -16,12 +16,12 @@ type origins []int
 
 // branch is the prepared form of one branch of a command.
 type branch struct {
-	operations []fsm.Operation
+	operations []protocol.Operation
 	origins    origins
 }
 
 // add appends an operation that stands for the caller's operation with the index origin.
-func (b *branch) add(origin int, o fsm.Operation) {
+func (b *branch) add(origin int, o protocol.Operation) {
 	if b.origins != nil || origin != len(b.operations) {
 		for len(b.origins) < len(b.operations) {
 			b.origins = append(b.origins, len(b.origins))
@@ -32,7 +32,7 @@ func (b *branch) add(origin int, o fsm.Operation) {
 }
 
 // Original converts the response to the prepared command into a response to the caller's command.
-func (p *Prepared) Original(answer fsm.Answer) fsm.Answer {
+func (p *Prepared) Original(answer protocol.Answer) protocol.Answer {
 	from := p.then
 	if answer.Else {
 		from = p.otherwise
@@ -45,7 +45,7 @@ func (p *Prepared) Original(answer fsm.Answer) fsm.Answer {
 		answer.At = uint32(len(p.Command.Conditions) - p.guards + max(at, 0) + 1)
 	}
 	// The results of a rejected command describe a limit, and have no positions.
-	if count := min(len(answer.Results), len(from)); count > 0 && answer.Code == fsm.CodeOK {
+	if count := min(len(answer.Results), len(from)); count > 0 && answer.Code == protocol.CodeOK {
 		results := make([]tree.Value, from[count-1]+1)
 		for i, result := range answer.Results[:count] {
 			results[from[i]] = result
@@ -57,15 +57,15 @@ func (p *Prepared) Original(answer fsm.Answer) fsm.Answer {
 
 // FailedAtDeclaration reports whether a response to the caller's command rejects one of its declarations,
 // which means that the state has changed since the preparation.
-func (w *Write) FailedAtDeclaration(answer fsm.Answer) bool {
+func (w *Write) FailedAtDeclaration(answer protocol.Answer) bool {
 	operations, at := w.Command.Operations, failedIndex(answer, &w.Command)
 	if answer.Else {
 		operations = w.Command.Else
 	}
-	return answer.Code == fsm.CodeWrongKind && at >= 0 && at < len(operations) && operations[at].Kind == fsm.OpDeclare
+	return answer.Code == protocol.CodeWrongKind && at >= 0 && at < len(operations) && operations[at].Kind == protocol.OpDeclare
 }
 
 // failedIndex returns the index of the operation that a rejection names, or a negative number.
-func failedIndex(answer fsm.Answer, command *fsm.Transaction) int {
+func failedIndex(answer protocol.Answer, command *protocol.Transaction) int {
 	return int(answer.At) - 1 - len(command.Conditions)
 }

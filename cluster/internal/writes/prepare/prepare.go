@@ -9,12 +9,13 @@ import (
 	"slices"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 // Write is a write before its preparation, with what earlier attempts to apply it have shown.
 type Write struct {
-	Command fsm.Transaction
-	// Declarations has an element for each fsm.OpDeclare of Command, in order. If it is empty, those operations stay unchanged.
+	Command protocol.Transaction
+	// Declarations has an element for each protocol.OpDeclare of Command, in order. If it is empty, those operations stay unchanged.
 	Declarations []Declaration
 	// Groups has the operations that are applied only once, by the position of their marker.
 	Groups map[Position]Group
@@ -22,15 +23,15 @@ type Write struct {
 	NoAdoption bool
 }
 
-// Declaration is an fsm.OpDeclare whose content depends on the state.
+// Declaration is an protocol.OpDeclare whose content depends on the state.
 type Declaration interface {
 	// Complete returns the declaration, and whether to send it. An error refuses the whole write.
-	Complete(*fsm.State) (declare fsm.Declare, send bool, err error)
+	Complete(*fsm.State) (declare protocol.Declare, send bool, err error)
 }
 
 // Prepared is the command for one attempt.
 type Prepared struct {
-	Command fsm.Transaction
+	Command protocol.Transaction
 	// Adopts reports that Write.NoAdoption would drop a declaration.
 	Adopts bool
 
@@ -40,8 +41,8 @@ type Prepared struct {
 }
 
 // Plain reports that the command needs no preparation at the given feature level.
-func (w *Write) Plain(level fsm.Level) bool {
-	return len(w.Declarations) == 0 && len(w.Groups) == 0 && (level >= fsm.KeepLevel || w.Command.Level() <= max(level, fsm.MinLevel)) &&
+func (w *Write) Plain(level protocol.Level) bool {
+	return len(w.Declarations) == 0 && len(w.Groups) == 0 && (level >= protocol.KeepLevel || w.Command.Level() <= max(level, protocol.MinLevel)) &&
 		!persists(w.Command.Operations) && !persists(w.Command.Else) && !readsAnyCase(w.Command.Conditions)
 }
 
@@ -57,7 +58,7 @@ func (w *Write) Validate(state fsm.State) error {
 }
 
 // withoutSkipped returns a copy of a branch without the operations that are skipped. The others keep their positions.
-func (w *Write) withoutSkipped(state *fsm.State, operations []fsm.Operation, inElse bool) []fsm.Operation {
+func (w *Write) withoutSkipped(state *fsm.State, operations []protocol.Operation, inElse bool) []protocol.Operation {
 	operations = slices.Clone(operations)
 	duplicates := predictor{groups: w.Groups, tree: state.Tree}
 	for i := range operations {
@@ -81,7 +82,7 @@ func (w *Write) For(state *fsm.State) (Prepared, error) {
 	}
 	otherwise, err := p.rewrite(w.Command.Else, true)
 	command := w.Command
-	if state.Level < fsm.KeepLevel && err == nil {
+	if state.Level < protocol.KeepLevel && err == nil {
 		l := newLowering(state, &command)
 		then, otherwise = l.branch(then), l.branch(otherwise)
 		command.Conditions = append(slices.Clip(command.Conditions), l.guards...)
@@ -102,22 +103,22 @@ type pass struct {
 }
 
 // rewrite returns what is sent for one branch of the command.
-func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, err error) {
+func (p *pass) rewrite(operations []protocol.Operation, inElse bool) (sent branch, err error) {
 	if len(operations) == 0 {
 		return sent, nil
 	}
-	sent.operations = make([]fsm.Operation, 0, len(operations))
+	sent.operations = make([]protocol.Operation, 0, len(operations))
 	duplicates := predictor{groups: p.groups, tree: p.state.Tree}
 	for i, o := range operations {
 		marker, dropped := duplicates.next(Position{inElse, i}, &o)
 		switch {
-		case o.Kind == fsm.OpDeclare && len(p.pending) > 0:
+		case o.Kind == protocol.OpDeclare && len(p.pending) > 0:
 			declare, send, err := p.pending[0].Complete(p.state)
 			if err != nil {
 				return sent, err
 			}
 			p.pending = p.pending[1:]
-			if adopts := declare.Adopt != 0 && declare.Need == fsm.NeedNone; send && !(adopts && p.noAdoption) {
+			if adopts := declare.Adopt != 0 && declare.Need == protocol.NeedNone; send && !(adopts && p.noAdoption) {
 				sent.add(i, declare.Operation())
 				p.adopts = p.adopts || adopts
 			}
@@ -127,7 +128,7 @@ func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, er
 			sent.add(i, o)
 		}
 	}
-	if p.state.Level >= fsm.ProtectLevel && persists(sent.operations) {
+	if p.state.Level >= protocol.ProtectLevel && persists(sent.operations) {
 		protectEntries(p.state, sent.operations)
 	}
 	return sent, nil

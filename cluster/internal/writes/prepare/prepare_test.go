@@ -6,43 +6,46 @@ import (
 	"testing"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
 type unrecorded struct{}
 
-func (unrecorded) Complete(*fsm.State) (fsm.Declare, bool, error) { return fsm.Declare{}, false, nil }
+func (unrecorded) Complete(*fsm.State) (protocol.Declare, bool, error) {
+	return protocol.Declare{}, false, nil
+}
 
 // The oracle applies the caller's command, with an operation that does nothing in place of each declaration.
 func TestResponseNamesTheCallersPositions(t *testing.T) {
-	nothing := fsm.Operation{Kind: fsm.OpDelete, Path: tree.Path{"absent"}}
-	choices := []fsm.Operation{
-		{Kind: fsm.OpPut, Path: tree.Path{"a"}, Value: tree.ObjectValue(map[string]tree.Value{"b": tree.IntValue(1)})},
-		{Kind: fsm.OpPut, Path: tree.Path{"a"}, Value: tree.IntValue(2)},
-		{Kind: fsm.OpAdd, Path: tree.Path{"sum"}, Value: tree.IntValue(1)},
-		{Kind: fsm.OpRemove, Path: tree.Path{"a"}},
-		{Kind: fsm.OpDeclare},
+	nothing := protocol.Operation{Kind: protocol.OpDelete, Path: tree.Path{"absent"}}
+	choices := []protocol.Operation{
+		{Kind: protocol.OpPut, Path: tree.Path{"a"}, Value: tree.ObjectValue(map[string]tree.Value{"b": tree.IntValue(1)})},
+		{Kind: protocol.OpPut, Path: tree.Path{"a"}, Value: tree.IntValue(2)},
+		{Kind: protocol.OpAdd, Path: tree.Path{"sum"}, Value: tree.IntValue(1)},
+		{Kind: protocol.OpRemove, Path: tree.Path{"a"}},
+		{Kind: protocol.OpDeclare},
 	}
 	for seed := range uint64(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var w Write
-		draw := func() (described, plain []fsm.Operation) {
+		draw := func() (described, plain []protocol.Operation) {
 			for range random.IntN(8) {
 				o := choices[random.IntN(len(choices))]
-				if described = append(described, o); o.Kind == fsm.OpDeclare {
+				if described = append(described, o); o.Kind == protocol.OpDeclare {
 					o, w.Declarations = nothing, append(w.Declarations, unrecorded{})
 				}
 				plain = append(plain, o)
 			}
 			return described, plain
 		}
-		condition := fsm.Condition{Kind: []fsm.ConditionKind{fsm.CondExists, fsm.CondMissing}[seed%2], Path: nothing.Path}
-		w.Command = fsm.Transaction{Conditions: []fsm.Condition{condition}, HasElse: true}
+		condition := protocol.Condition{Kind: []protocol.ConditionKind{protocol.CondExists, protocol.CondMissing}[seed%2], Path: nothing.Path}
+		w.Command = protocol.Transaction{Conditions: []protocol.Condition{condition}, HasElse: true}
 		oracle := w.Command
 		w.Command.Operations, oracle.Operations = draw()
 		w.Command.Else, oracle.Else = draw()
 		want := fsm.NewDraft(tree.New()).Apply(oracle)
-		for level := fsm.MinLevel; level <= fsm.KnownLevel; level++ {
+		for level := protocol.MinLevel; level <= protocol.KnownLevel; level++ {
 			p, err := w.For(&fsm.State{Tree: tree.New(), Level: level})
 			if err != nil || p.Command.Level() > level {
 				t.Fatalf("seed %d: the command for level %d needs level %d: %v", seed, level, p.Command.Level(), err)
@@ -58,9 +61,9 @@ func TestResponseNamesTheCallersPositions(t *testing.T) {
 // A node that lags has no declaration, but its persist must still name the recipe.
 func TestPersistNamesARecipeThatTheNodeDoesNotKnow(t *testing.T) {
 	for want, path := range []tree.Path{{"a", "b", "c"}, {"a", "owners", "running"}, {"a", "b", "running"}} {
-		persist := fsm.Operation{Kind: fsm.OpPersist, Path: path}
-		w := Write{Command: fsm.Transaction{Operations: []fsm.Operation{{Kind: fsm.OpOnLeave, Path: path, Leave: []fsm.Operation{persist}}}}}
-		for level, want := range map[fsm.Level]int{fsm.ProtectLevel - 1: 0, fsm.ProtectLevel: want} {
+		persist := protocol.Operation{Kind: protocol.OpPersist, Path: path}
+		w := Write{Command: protocol.Transaction{Operations: []protocol.Operation{{Kind: protocol.OpOnLeave, Path: path, Leave: []protocol.Operation{persist}}}}}
+		for level, want := range map[protocol.Level]int{protocol.ProtectLevel - 1: 0, protocol.ProtectLevel: want} {
 			p, err := w.For(&fsm.State{Tree: tree.New(), Level: level})
 			got := p.Command.Operations[0].Leave[0].Protected
 			if err != nil || int(got) != want || w.Plain(level) || w.Command.Level() > 0 {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -12,15 +13,17 @@ import (
 // for a missing one. So this node refuses a result condition if it has such a key, and guards against a concurrent one.
 
 // readsAnyCase reports whether one of the conditions has a typed filter or order.
-func readsAnyCase(conditions []fsm.Condition) bool {
+func readsAnyCase(conditions []protocol.Condition) bool {
 	return slices.ContainsFunc(conditions, isTyped)
 }
 
-func isTyped(c fsm.Condition) bool { return c.Kind == fsm.CondResult && c.Query.ReadsAnyCase() }
+func isTyped(c protocol.Condition) bool {
+	return c.Kind == protocol.CondResult && c.Query.ReadsAnyCase()
+}
 
 // spellingGuards returns the conditions under which the members evaluate the typed queries of command as this node does.
 // A command with an else branch gets none, because their failure would select that branch.
-func spellingGuards(state *fsm.State, command *fsm.Transaction) (guards []fsm.Condition, err error) {
+func spellingGuards(state *fsm.State, command *protocol.Transaction) (guards []protocol.Condition, err error) {
 	for _, c := range command.Conditions {
 		if !isTyped(c) {
 			continue
@@ -29,7 +32,7 @@ func spellingGuards(state *fsm.State, command *fsm.Transaction) (guards []fsm.Co
 			return nil, fmt.Errorf("%w: an entry of %v stores a field of the condition's query under a key in another case; migrate the entries, or use Transact",
 				tree.ErrInvalid, c.Query.Path())
 		}
-		if state.Level >= fsm.SearchLevel && !command.HasElse {
+		if state.Level >= protocol.SearchLevel && !command.HasElse {
 			guards = append(guards, spellingGuard(state.Tree, c.Query))
 		}
 	}
@@ -37,15 +40,15 @@ func spellingGuards(state *fsm.State, command *fsm.Transaction) (guards []fsm.Co
 }
 
 // spellingGuard returns a condition that fails if an entry of query comes to have a key in another case after t.
-func spellingGuard(t *tree.Tree, query tree.Query) fsm.Condition {
+func spellingGuard(t *tree.Tree, query tree.Query) protocol.Condition {
 	entries, exists := t.Get(query.Path())
 	if !exists {
-		return fsm.Condition{Kind: fsm.CondMissing, Path: query.Path()}
+		return protocol.Condition{Kind: protocol.CondMissing, Path: query.Path()}
 	}
 	fields, err := tree.SearchedFields(query)
-	guard := fsm.Condition{Kind: fsm.CondSearched, Path: query.Path(), Revision: t.Revision(), Searched: &fields}
+	guard := protocol.Condition{Kind: protocol.CondSearched, Path: query.Path(), Revision: t.Revision(), Searched: &fields}
 	if err != nil || entries.Kind() != tree.Object || guard.Validate() != nil {
-		guard.Kind, guard.Searched = fsm.CondUnmodified, nil
+		guard.Kind, guard.Searched = protocol.CondUnmodified, nil
 	}
 	return guard
 }

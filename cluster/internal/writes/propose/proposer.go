@@ -14,6 +14,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/histogram"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 const (
@@ -62,7 +63,7 @@ type Proposer struct {
 	unanswered unanswered
 
 	// Level, if not nil, returns the applied feature level, which determines the version of the entries.
-	Level func() fsm.Level
+	Level func() protocol.Level
 
 	// Commits records each command's latency from proposal to result, and Sizes the
 	// number of commands per group.
@@ -75,7 +76,7 @@ type proposal struct {
 	bytes    int
 	// header is that of the last command. returned counts the commands that its node has sent after
 	// answering this proposal's writers; unanswered.mu guards it.
-	header   fsm.Header
+	header   protocol.Header
 	returned int
 	// result receives exactly one value, and is buffered for it.
 	result chan Result
@@ -84,7 +85,7 @@ type proposal struct {
 // Result is the outcome of a proposal.
 type Result struct {
 	Index, Term uint64
-	Answers     []fsm.Answer
+	Answers     []protocol.Answer
 	err         error
 }
 
@@ -115,13 +116,13 @@ func New(r Raft, roundTrip func() time.Duration) *Proposer {
 func (p *Proposer) Propose(ctx context.Context, commands [][]byte) (Result, error) {
 	batch := &proposal{commands: commands, result: make(chan Result, 1)}
 	for _, command := range commands {
-		if err := fsm.CheckKind(command, fsm.KnownLevel); err != nil {
+		if err := protocol.CheckKind(command, protocol.KnownLevel); err != nil {
 			return Result{}, notProposedError{err}
 		}
 		batch.bytes += len(command)
 	}
 	if len(commands) > 0 {
-		batch.header = fsm.HeaderOf(commands[len(commands)-1])
+		batch.header = protocol.HeaderOf(commands[len(commands)-1])
 	}
 	select {
 	case p.proposals <- batch:
@@ -165,10 +166,10 @@ func (p *Proposer) Run(ctx context.Context) {
 }
 
 func (p *Proposer) encode(now time.Time, commands [][]byte) []byte {
-	if p.Level != nil && p.Level() >= fsm.MinLevel {
-		return fsm.EncodeEntryAt(now.UnixMicro(), commands)
+	if p.Level != nil && p.Level() >= protocol.MinLevel {
+		return protocol.EncodeEntryAt(now.UnixMicro(), commands)
 	}
-	return fsm.EncodeEntry(commands)
+	return protocol.EncodeEntry(commands)
 }
 
 // takeSlots waits for n slots. It returns false if ctx is done first.
@@ -359,5 +360,5 @@ func rejectedByRaft(err error) bool { return errors.Is(err, raft.ErrNotLeader) }
 
 // Resolve returns the command that yields the stored result of a write, or cancels it for good.
 func Resolve(session, sequence uint64) []byte {
-	return fsm.AppendCommand(nil, fsm.KindResolve, fsm.Header{Session: session, Sequence: sequence}, nil)
+	return protocol.AppendCommand(nil, protocol.KindResolve, protocol.Header{Session: session, Sequence: sequence}, nil)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -48,7 +49,7 @@ func TestGroupTakesQueuedProposalsUpToItsLimits(t *testing.T) {
 // member.
 func TestCommandOfALaterReleaseIsNotProposed(t *testing.T) {
 	p := New(nil, noRoundTrip)
-	command := fsm.AppendCommand(nil, 255, fsm.Header{}, nil)
+	command := protocol.AppendCommand(nil, 255, protocol.Header{}, nil)
 	_, err := p.Propose(t.Context(), [][]byte{command})
 	if !errors.Is(err, tree.ErrVersion) || !WasNotProposed(err) || len(p.proposals) > 0 {
 		t.Errorf("error %v, not proposed %v, %d proposals", err, WasNotProposed(err), len(p.proposals))
@@ -118,7 +119,7 @@ func TestLargeGroupIsCutIntoEntries(t *testing.T) {
 
 func TestGroupIsAnsweredAsAWhole(t *testing.T) {
 	applied := func(index uint64) raft.ApplyFuture {
-		return appliedFuture{applied: fsm.Applied{Index: index, Answers: []fsm.Answer{{Revision: index}}}}
+		return appliedFuture{applied: fsm.Applied{Index: index, Answers: []protocol.Answer{{Revision: index}}}}
 	}
 	all, err := group{futures: []raft.ApplyFuture{applied(7), applied(8)}}.await()
 	if err != nil || all.Index != 8 || len(all.Answers) != 2 || all.Answers[0].Revision != 7 || all.Answers[1].Revision != 8 {

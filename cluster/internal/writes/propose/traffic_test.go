@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 const (
@@ -28,13 +29,13 @@ type modelLeader struct {
 	flush time.Duration
 	// flushed is when the disk is free again.
 	flushed time.Time
-	answers []fsm.Answer
+	answers []protocol.Answer
 }
 
 type delayedFuture struct {
 	raft.ApplyFuture
 	committed time.Time
-	answers   []fsm.Answer
+	answers   []protocol.Answer
 }
 
 func (f delayedFuture) Response() any { return fsm.Applied{Answers: f.answers} }
@@ -50,7 +51,7 @@ func (l *modelLeader) Apply([]byte, time.Duration) raft.ApplyFuture {
 }
 
 func startModelLeader(t *testing.T, flush time.Duration) *modelLeader {
-	l := &modelLeader{t: t, flush: flush, answers: make([]fsm.Answer, batchWindowCommands)}
+	l := &modelLeader{t: t, flush: flush, answers: make([]protocol.Answer, batchWindowCommands)}
 	l.Proposer = New(l, func() time.Duration { return modelRoundTrip })
 	var running sync.WaitGroup
 	running.Go(func() { l.Run(t.Context()) })

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strconv"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -22,7 +22,7 @@ const maxSubtrees = 1024
 
 // Write is an operation of a transaction. For a Create, Path is that of the new child.
 type Write struct {
-	Kind  fsm.OperationKind
+	Kind  protocol.OperationKind
 	Path  tree.Path
 	Value tree.Value
 	// Keeps reports that a put may leave items alone that Value omits.
@@ -43,7 +43,7 @@ type Window struct{ Of, Wider tree.Query }
 // operations that shift the elements of an array.
 func Of(query tree.Query, before, after *tree.Tree, writes []Write) Inputs {
 	if len(query.Reads(tree.New(), 0)) > 1 || query.CoversLinks(before) || query.CoversLinks(after) {
-		reads := slices.Concat(query.Reads(before, fsm.MaxQueryWork), query.Reads(after, tree.MaxAfreshWork))
+		reads := slices.Concat(query.Reads(before, protocol.MaxQueryWork), query.Reads(after, tree.MaxAfreshWork))
 		if reads = Fewest(reads); slices.ContainsFunc(reads, func(p tree.Path) bool { return touches(writes, p) }) {
 			return Inputs{Subtrees: reads}
 		}
@@ -235,9 +235,9 @@ func writtenChildren(writes []Write, at tree.Path) map[string]bool {
 		case len(w.Path) > len(at) && w.Path.HasPrefix(at):
 			key := w.Path[len(at)]
 			if _, known := children[key]; !known {
-				children[key] = w.Kind != fsm.OpCreate || len(w.Path) > len(at)+1
+				children[key] = w.Kind != protocol.OpCreate || len(w.Path) > len(at)+1
 			}
-		case at.HasPrefix(w.Path) && (w.Kind == fsm.OpSet || w.Kind == fsm.OpUpdate):
+		case at.HasPrefix(w.Path) && (w.Kind == protocol.OpSet || w.Kind == protocol.OpUpdate):
 			merged := w.Value
 			for _, key := range at[len(w.Path):] {
 				merged, _ = merged.Get(key)
@@ -253,8 +253,8 @@ func writtenChildren(writes []Write, at tree.Path) map[string]bool {
 // changesTree reports false for the operations that only set lifetimes, limits or settings.
 func (w Write) changesTree() bool {
 	switch w.Kind {
-	case fsm.OpExpire, fsm.OpPersist, fsm.OpKeepWhile, fsm.OpEphemeral, fsm.OpOnLeave, fsm.OpDeleteWhenEmpty,
-		fsm.OpQuota, fsm.OpSettings, fsm.OpHoldHistory, fsm.OpCompactHistory:
+	case protocol.OpExpire, protocol.OpPersist, protocol.OpKeepWhile, protocol.OpEphemeral, protocol.OpOnLeave, protocol.OpDeleteWhenEmpty,
+		protocol.OpQuota, protocol.OpSettings, protocol.OpHoldHistory, protocol.OpCompactHistory:
 		return false
 	}
 	return true

@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -35,10 +36,10 @@ func Of(item tree.Item, typ reflect.Type) Record {
 	return Record{Value: tree.ObjectValue(members), Partial: true, Fields: fields}
 }
 
-// Writable is like Of, for a record that is written back at the given feature level. Below fsm.KeepLevel
+// Writable is like Of, for a record that is written back at the given feature level. Below protocol.KeepLevel
 // it is the whole item, because no condition covers only the fields.
-func Writable(item tree.Item, typ reflect.Type, level fsm.Level) Record {
-	if level < fsm.KeepLevel {
+func Writable(item tree.Item, typ reflect.Type, level protocol.Level) Record {
+	if level < protocol.KeepLevel {
 		return Whole(item)
 	}
 	return Of(item, typ)
@@ -47,7 +48,7 @@ func Writable(item tree.Item, typ reflect.Type, level fsm.Level) Record {
 // fieldsOf is tree.FieldsOf for the types whose fields fit into a command.
 func fieldsOf(typ reflect.Type) (fields []string, plain bool) {
 	fields, plain = tree.FieldsOf(typ)
-	if len(fields) > fsm.MaxFields {
+	if len(fields) > protocol.MaxFields {
 		return nil, false
 	}
 	return fields, plain
@@ -64,35 +65,35 @@ func storedFields(item tree.Item, fields []string) (n int) {
 }
 
 // Unmodified returns the condition that r is unchanged since a revision at which path had item.
-func (r Record) Unmodified(path tree.Path, item tree.Item, since uint64) fsm.Condition {
-	c := fsm.Condition{Kind: fsm.CondUnmodified, Path: path, Revision: since}
+func (r Record) Unmodified(path tree.Path, item tree.Item, since uint64) protocol.Condition {
+	c := protocol.Condition{Kind: protocol.CondUnmodified, Path: path, Revision: since}
 	if r.Partial {
-		c.Kind, c.Fields, c.Stored = fsm.CondFieldsUnmodified, r.Fields, uint64(storedFields(item, r.Fields))
+		c.Kind, c.Fields, c.Stored = protocol.CondFieldsUnmodified, r.Fields, uint64(storedFields(item, r.Fields))
 	}
 	return c
 }
 
 // KeepOthers makes put, which has the new value of r, leave the children alone that r omits.
-func (r Record) KeepOthers(put *fsm.Operation) {
+func (r Record) KeepOthers(put *protocol.Operation) {
 	if r.Partial {
-		put.Keeps, put.Omitted = fsm.KeepOthers, omitted(put.Value, r.Fields)
+		put.Keeps, put.Omitted = protocol.KeepOthers, omitted(put.Value, r.Fields)
 	}
 }
 
 // KeepCollections makes the blind put of a value of typ keep what a struct leaves alone: recipes, and for a plain struct
 // also collections. Other types keep nothing, because a key that a map lacks was removed on purpose.
-func KeepCollections(put *fsm.Operation, typ reflect.Type) {
+func KeepCollections(put *protocol.Operation, typ reflect.Type) {
 	fields, plain := fieldsOf(typ)
 	if typ.Kind() == reflect.Pointer {
 		typ = typ.Elem()
 	}
 	switch {
 	case plain && put.Value.Len() == len(fields):
-		put.Keeps = fsm.KeepObjects
+		put.Keeps = protocol.KeepObjects
 	case plain:
-		put.Keeps, put.Omitted = fsm.KeepObjects, omitted(put.Value, fields)
+		put.Keeps, put.Omitted = protocol.KeepObjects, omitted(put.Value, fields)
 	case typ.Kind() == reflect.Struct && typ != reflect.TypeFor[tree.Value]():
-		put.Keeps, put.Omitted = fsm.KeepRecipes, omitted(put.Value, fields)
+		put.Keeps, put.Omitted = protocol.KeepRecipes, omitted(put.Value, fields)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -92,7 +93,7 @@ func (a *Arbiter) ServeAwaitTurn(ctx context.Context, _ string, body []byte) ([]
 // asksAhead reports whether the node asks for grants ahead of time. The leader has no use for them, and a mirror
 // applies nothing before the leader. Earlier releases do not know the request.
 func (q *Queues) asksAhead(leader string) bool {
-	return q.env.Self != "" && q.env.Self != leader && q.env.Applied.State().Level >= fsm.AnnounceEntriesLevel
+	return q.env.Self != "" && q.env.Self != leader && q.env.Applied.State().Level >= protocol.AnnounceEntriesLevel
 }
 
 // awaitPrevious waits for the end of the turn before g: until one of the keys has changed in the given revision or a

@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -154,12 +155,12 @@ func encodeKeys(keys []tree.Path) []byte {
 	for i, key := range keys {
 		list[i] = []byte(key.String())
 	}
-	return fsm.AppendList(nil, list)
+	return protocol.AppendList(nil, list)
 }
 
 // decodeKeys returns the distinct keys of a request, as text and as paths.
 func decodeKeys(body []byte) (names []string, keys []tree.Path, err error) {
-	list, err := fsm.DecodeList(body)
+	list, err := protocol.DecodeList(body)
 	if err != nil {
 		return nil, nil, err
 	}

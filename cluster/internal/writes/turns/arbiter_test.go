@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/shared/peertest"
 	"example.com/gstate/cluster/internal/writes/turns"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 )
 
 func TestTurnAfterAFollowersIncludesItsWrite(t *testing.T) {
@@ -16,12 +16,12 @@ func TestTurnAfterAFollowersIncludesItsWrite(t *testing.T) {
 		leader := peertest.New(t, "a")
 		arbiter := turns.NewArbiter(leader.Env, func(ctx context.Context) error {
 			synctest.Wait() // a turn that is granted too soon has its index by now
-			_, err := leader.Propose(ctx, [][]byte{fsm.EncodeRaise(fsm.KnownLevel)})
+			_, err := leader.Propose(ctx, [][]byte{protocol.EncodeRaise(protocol.KnownLevel)})
 			return err
 		})
 		take := func() (id, index uint64) {
 			var waited uint64
-			body, err := arbiter.ServeTurn(t.Context(), "b", fsm.AppendList(nil, [][]byte{[]byte("users")}))
+			body, err := arbiter.ServeTurn(t.Context(), "b", protocol.AppendList(nil, [][]byte{[]byte("users")}))
 			if err == nil {
 				err = peer.DecodeNumbers(body, &id, &index, &waited)
 			}

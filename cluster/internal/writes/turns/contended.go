@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -102,14 +103,14 @@ func (c *Contended) AppendChanged(keys []tree.Path, path tree.Path, before *tree
 const childList = "(list of children)"
 
 // KeyOf returns the key whose writers can make a condition fail.
-func KeyOf(c fsm.Condition) tree.Path {
+func KeyOf(c protocol.Condition) tree.Path {
 	switch c.Kind {
-	case fsm.CondResult:
+	case protocol.CondResult:
 		if shape := c.Query.At(nil).String(); shape == `{"_":"$count"}` || shape == `{"_":"$key"}` {
 			return c.Query.Path().Child(childList) // the query only counts or lists the children
 		}
 		return c.Query.Path()
-	case fsm.CondItemUnmodified:
+	case protocol.CondItemUnmodified:
 		return c.Path.Child(childList)
 	}
 	return c.Path

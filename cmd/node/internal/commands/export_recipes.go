@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/term"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -125,7 +125,7 @@ func parseListedRecipe(r api.Recipe) (d cluster.Declaration, err error) {
 		return d, fmt.Errorf("class %.40q is not one of %q", r.Class, durableClasses)
 	}
 	d.Kind, d.Class = r.Kind, durableClasses[i]
-	return d, fsm.Declare{Declaration: d}.Operation().Validate()
+	return d, protocol.Declare{Declaration: d}.Operation().Validate()
 }
 
 // declareImported declares the recipes that an import has written. Separate writes do that, so the import

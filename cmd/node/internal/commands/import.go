@@ -20,7 +20,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/importer"
 	"example.com/gstate/cmd/node/internal/term"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/gunzip"
 	"example.com/gstate/internal/nodeflags"
 	"example.com/gstate/tree"
@@ -347,11 +347,11 @@ func (w itemWrite) checkLimits(ctx context.Context, nodes *client.Client) error 
 		return err
 	}
 	// An insert has the same size as a replace.
-	command := fsm.Transaction{Operations: []fsm.Operation{{Kind: fsm.OpInsert, Path: w.path, Value: w.value}}}
+	command := protocol.Transaction{Operations: []protocol.Operation{{Kind: protocol.OpInsert, Path: w.path, Value: w.value}}}
 	for _, revision := range w.unmodified {
-		command.Conditions = append(command.Conditions, fsm.Condition{Kind: fsm.CondUnmodified, Path: w.path, Revision: revision})
+		command.Conditions = append(command.Conditions, protocol.Condition{Kind: protocol.CondUnmodified, Path: w.path, Revision: revision})
 	}
-	if err := fsm.Settings(settings).CheckWrite(command); errors.Is(err, tree.ErrTooLarge) {
+	if err := protocol.Settings(settings).CheckWrite(command); errors.Is(err, tree.ErrTooLarge) {
 		return w.tooLarge(err)
 	} else if err != nil {
 		return err
@@ -368,7 +368,7 @@ func (w itemWrite) tooLarge(err error) error {
 	return &cli.HintedError{
 		Err: fmt.Errorf("cannot import %s in one write: %w", w.path, err),
 		Hint: fmt.Sprintf("--prefix makes one write of at most %d MiB: import each part under its own prefix, or omit --prefix to replace the whole state",
-			fsm.MaxCommandBytes>>20),
+			protocol.MaxCommandBytes>>20),
 		Code: cli.ExitUsage,
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/tree"
 )
@@ -18,7 +18,7 @@ import (
 // operatorNode returns a random node for an operator, or nil if that node cannot serve one.
 func operatorNode(c *world.Client) recipe.OperatorNode {
 	n := c.AnyNode()
-	if n == nil || n.Status().Level < uint64(fsm.MinLevel) {
+	if n == nil || n.Status().Level < uint64(protocol.MinLevel) {
 		return nil
 	}
 	by, _ := n.Recipes().(recipe.OperatorNode)

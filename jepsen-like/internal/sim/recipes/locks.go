@@ -10,7 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/jepsen-like/internal/sim/leases"
 	"example.com/gstate/jepsen-like/internal/sim/ownership"
 	"example.com/gstate/jepsen-like/internal/sim/world"
@@ -106,7 +106,7 @@ func (l *Locks) Step(c *world.Client, n world.Node) {
 	gate := &gate{Node: n.Recipes()}
 	ctx, cancel := c.Timeout()
 	defer cancel()
-	protected := n.Status().Level >= uint64(fsm.ProtectLevel)
+	protected := n.Status().Level >= uint64(protocol.ProtectLevel)
 	h, err := l.take(ctx, c, n, gate, lock, l.chooseWay(c, lock))
 	if err != nil {
 		if !world.Expected(err) && !errors.Is(err, recipe.ErrLocked) {

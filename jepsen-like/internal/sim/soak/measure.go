@@ -5,6 +5,7 @@ import (
 	"runtime"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/jepsen-like/internal/sim/counter"
 	"example.com/gstate/tree"
 )
@@ -57,7 +58,7 @@ var left = []tree.Path{{"leased"}, {"abandoned"}, {"lock", "0"}, {"lock", "1"}, 
 // the first.
 func (s *soak) check() {
 	for _, m := range s.measures {
-		if m.kept.Sessions > min(m.starts, fsm.MaxSessions) || m.kept.Answers > 4*m.kept.Sessions || m.kept.Lives > 0 {
+		if m.kept.Sessions > min(m.starts, protocol.MaxSessions) || m.kept.Answers > 4*m.kept.Sessions || m.kept.Lives > 0 {
 			s.Find("too much state is retained for %d sessions: %v", m.starts, m)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 )
 
@@ -154,7 +155,7 @@ func (s *soak) outliveSessions() {
 	for _, peer := range s.Peers {
 		s.StartNode(peer.ID)
 	}
-	time.Sleep(2*fsm.SessionTTL*time.Millisecond + time.Hour)
+	time.Sleep(2*protocol.SessionTTL*time.Millisecond + time.Hour)
 	s.rest()
 	if kept := s.measure().kept; kept.Sessions > len(s.Peers) {
 		s.Find("%d sessions remain after two idle days, want at most %d", kept.Sessions, len(s.Peers))

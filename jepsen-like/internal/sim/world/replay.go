@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/fsm"
+	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/tree"
 )
 
@@ -37,7 +37,7 @@ func stampOf(entry []byte) (micros int64, authors [][]byte) {
 // SplitEntry splits an entry into entries of one command each. They keep its time, from which session IDs are
 // derived, and their authors, which the audit trail stores.
 func SplitEntry(log *raft.Log) (logs []*raft.Log) {
-	commands, err := fsm.DecodeEntry(log.Data)
+	commands, err := protocol.DecodeEntry(log.Data)
 	if log.Type != raft.LogCommand || err != nil {
 		return []*raft.Log{log}
 	}
@@ -48,8 +48,8 @@ func SplitEntry(log *raft.Log) (logs []*raft.Log) {
 	}
 	for i, command := range commands {
 		one := *log
-		if one.Data = fsm.EncodeEntry([][]byte{command}); authors != nil {
-			one.Data = fsm.EncodeEntryAt(micros, [][]byte{slices.Concat([]byte{command[0], authoredCommand}, authors[i], command[2:])})
+		if one.Data = protocol.EncodeEntry([][]byte{command}); authors != nil {
+			one.Data = protocol.EncodeEntryAt(micros, [][]byte{slices.Concat([]byte{command[0], authoredCommand}, authors[i], command[2:])})
 		}
 		logs = append(logs, &one)
 	}
