@@ -7,15 +7,17 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/openapi"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
 // stampParameters describes the parameters of a stampFilter.
-var stampParameters = map[string]parameterDoc{
-	"since":  {stringSchema, "List only entries from this time on: RFC 3339, or a duration ago such as 10m."},
-	"author": {stringSchema, "List only the entries of exactly this author."},
+var stampParameters = map[string]openapi.ParameterDoc{
+	"since":  {Schema: openapi.String, Text: "List only entries from this time on: RFC 3339, or a duration ago such as 10m."},
+	"author": {Schema: openapi.String, Text: "List only the entries of exactly this author."},
 }
 
 // stampFilter selects entries of the history or the audit trail. The zero value selects all.
@@ -26,11 +28,11 @@ type stampFilter struct {
 
 func parseStampFilter(query url.Values) (f stampFilter, err error) {
 	if f.author = query.Get("author"); f.author == "" && query.Has("author") {
-		return f, invalid("parameter author is empty; omit it to list all authors")
+		return f, requestparse.Invalid("parameter author is empty; omit it to list all authors")
 	}
 	if query.Has("since") {
 		if f.since, err = api.ParseTime(query.Get("since"), time.Now()); err != nil {
-			return f, invalid("since %.40q: %v", query.Get("since"), err)
+			return f, requestparse.Invalid("since %.40q: %v", query.Get("since"), err)
 		}
 	}
 	return f, nil
@@ -48,7 +50,7 @@ func (h *handler) audit(ctx context.Context, c *call) error {
 		return err
 	}
 	if c.limit == 0 {
-		return invalid("limit 0 is not an integer from 1 to %d", MaxListed)
+		return requestparse.Invalid("limit 0 is not an integer from 1 to %d", MaxListed)
 	}
 	if _, err := h.read(ctx, c.options); err != nil {
 		return err

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/eventframe"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/web/api"
@@ -135,7 +137,7 @@ func (notEmptyError) Unwrap() error { return cluster.ErrConflict }
 // readBackup reads and verifies the body, within the node's memory limit.
 func (c *call) readBackup(waiting context.Context, node Backend) (cluster.Backup, error) {
 	if encoding := c.r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" && encoding != "gzip" {
-		return cluster.Backup{}, invalid("Content-Encoding %.40q is not supported: send the body uncompressed, or use gzip", encoding)
+		return cluster.Backup{}, requestparse.Invalid("Content-Encoding %.40q is not supported: send the body uncompressed, or use gzip", encoding)
 	}
 	body := &deadlineReader{ctx: c.r.Context(), r: c.r.Body, control: http.NewResponseController(c.w), timeout: c.timeout}
 	// A backup is decoded as it arrives, so its memory is reserved first.
@@ -176,9 +178,9 @@ func (c *call) readBackup(waiting context.Context, node Backend) (cluster.Backup
 		_, _ = io.CopyN(io.Discard, body, max(c.r.ContentLength, maxDrainBytes))
 		return backup, err
 	case errors.Is(err, cluster.ErrCorrupt), errors.Is(err, cluster.ErrVersion):
-		return backup, invalid("body: %v", err)
+		return backup, requestparse.Invalid("body: %v", err)
 	case err != nil:
-		return backup, bodyError(err)
+		return backup, requestparse.BodyError(err)
 	}
 	c.memory.Record(account.Snapshots, backup.Tree.Root().Memory())
 	// The server keeps reading to detect a disconnect, and would mistake a timeout for one.
@@ -232,7 +234,7 @@ func (r *restoreReport) progress(arrived, total int64) {
 	r.reported = time.Now()
 	switch w := r.c.w; {
 	case r.events != nil:
-		r.send(eventField(api.EventProgress), api.RestoreProgress{Arrived: arrived, Total: total})
+		r.send(eventframe.Field(api.EventProgress), api.RestoreProgress{Arrived: arrived, Total: total})
 	case r.c.r.ProtoAtLeast(1, 1): // HTTP/1.0 has no interim responses
 		w.Header().Set(api.ProgressHeader, fmt.Sprintf("bytes %d/%d", arrived, total))
 		w.WriteHeader(http.StatusProcessing)
@@ -244,7 +246,7 @@ func (r *restoreReport) progress(arrived, total int64) {
 func (r *restoreReport) finish(revision uint64, err error) error {
 	switch streaming := r.events != nil && r.events.started; {
 	case streaming && err != nil:
-		r.send(eventField(api.EventError), problemOf(err))
+		r.send(eventframe.Field(api.EventError), problemOf(err))
 	case streaming:
 		r.send("", api.WriteResult{Revision: revision})
 	case err != nil:
@@ -263,7 +265,7 @@ func (r *restoreReport) send(fields string, data any) {
 	if !r.events.started {
 		setStreamHeader(r.c.w.Header())
 	}
-	_ = frameOf(fields, data).writeTo(r.events)
+	_ = eventframe.Of(fields, data).Stream(r.events)
 	if r.events.control.Flush() != nil {
 		// Middleware hides Flush. A comment pushes the event out, or the client would time out on a long restore.
 		_, _ = io.WriteString(r.events, ":"+strings.Repeat(" ", paddingBytes)+"\n\n")

@@ -4,16 +4,24 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
+	"net/url"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/cluster/internal/httpapi/permit"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/internal/writes/outbox"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
@@ -106,10 +114,10 @@ func (b *batch) awaitOthers() {
 // sendResults writes api.BatchResults as the calls end. It waits for all calls, even if the client has gone.
 func (b *batch) sendResults(w http.ResponseWriter) {
 	control, calls := http.NewResponseController(w), cap(b.ended)
-	w.Header().Set("Content-Type", jsonType)
+	w.Header().Set("Content-Type", jsonwrite.MediaType)
 	w.Header().Set("Cache-Control", "no-store, no-transform") // compressing middleware would buffer the results
 	w.Header().Set("X-Accel-Buffering", "no")
-	size := bufferBytes / 4
+	size := jsonwrite.BufferBytes / 4
 	if b.keyed != nil {
 		size = calls * writeResultBytes
 	}
@@ -119,7 +127,7 @@ func (b *batch) sendResults(w http.ResponseWriter) {
 		sent++
 		text = (<-b.ended).appendResult(text, sent == calls)
 		b.awaitOthers()
-		for len(b.ended) > 0 && len(text) < bufferBytes {
+		for len(b.ended) > 0 && len(text) < jsonwrite.BufferBytes {
 			sent++
 			text = (<-b.ended).appendResult(text, sent == calls)
 		}
@@ -238,3 +246,37 @@ func (*batchedCall) SetReadDeadline(time.Time) error { return nil }
 
 // SetWriteDeadline is like SetReadDeadline.
 func (*batchedCall) SetWriteDeadline(time.Time) error { return nil }
+
+// callsOf returns the calls that are not skipped, as the requests that they would have been by themselves.
+// Those have the context ctx, and all else that a call does not state is that of batch.
+func callsOf(ctx context.Context, b *requestparse.BatchBody, batch *http.Request) ([]batchedCall, error) {
+	header := batch.Header.Clone()
+	header.Del("Content-Length")
+	prefix, _, _ := strings.Cut(batch.RequestURI, api.BatchRoute)
+	owner := callerOf(batch)
+	calls := make([]batchedCall, 0, len(b.Calls))
+	for i, stated := range b.Calls {
+		target, err := url.ParseRequestURI(stated.URL)
+		if err != nil || stated.URL[0] != '/' {
+			return nil, fmt.Errorf("call %d: %w", i, requestparse.Invalid(`"url" must be a path with optional parameters, such as /v1/state/users/anna?merge=true`))
+		}
+		if slices.Contains(b.Skip, i) {
+			continue
+		}
+		call, own := batchedCall{index: i, text: stated.Body}, ctx
+		if b.IdempotencyKey != "" {
+			call.key = keyOfCall(b, i, owner)
+			own = idempotency.NewContext(ctx, new(call.key))
+		}
+		r := batch.WithContext(own)
+		r.Method, r.URL, r.RequestURI, r.Header = stated.Method, target, prefix+stated.URL, maps.Clone(header)
+		r.Body, r.ContentLength, r.TransferEncoding, r.Form, r.PostForm = http.NoBody, int64(len(stated.Body)), nil, nil, nil
+		maps.Copy(r.Header, b.Headers[i])
+		if stated.Body != "" {
+			r.Body = io.NopCloser(strings.NewReader(stated.Body))
+		}
+		call.request = r
+		calls = append(calls, call)
+	}
+	return calls, nil
+}

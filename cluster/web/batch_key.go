@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/caller"
 	"example.com/gstate/cluster/internal/httpapi/intake"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/internal/textfile"
@@ -36,9 +37,9 @@ func (h *handler) checkKeyedBatches() error {
 	return nil
 }
 
-// keyOf returns the idempotency key of the call with the given index. owner is callerOf the batch, because a call
+// keyOfCall returns the idempotency key of the call with the given index. owner is callerOf the batch, because a call
 // that Authorize refuses may have no name.
-func (b *batchBody) keyOf(index int, owner string) idempotency.Request {
+func keyOfCall(b *requestparse.BatchBody, index int, owner string) idempotency.Request {
 	call, content := &b.Calls[index], sha256.New()
 	text := make([]byte, 0, 512)
 	for _, field := range []string{call.Method, call.URL, call.IfMatch, call.IfNoneMatch, call.Body} {

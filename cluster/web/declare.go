@@ -4,56 +4,11 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"slices"
-	"strings"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/tree"
 )
-
-// classNames has the name of each cluster.Class at its number.
-var classNames = []string{
-	cluster.ClassData: api.ClassData, cluster.ClassLive: api.ClassLive, cluster.ClassProgress: api.ClassProgress, cluster.ClassSequence: api.ClassSequence,
-}
-
-// declareForm returns the form of the operations "declare" and "consume".
-func declareForm(declare func(cluster.Recipe) cluster.Op) form[cluster.Op] {
-	return form[cluster.Op]{required: "kind", optional: []string{"class", "adopt"}, read: func(clause fields, name string) (cluster.Op, error) {
-		r, err := readRecipe(clause, name)
-		return declare(r), err
-	}}
-}
-
-// readRecipe parses the recipe whose path is in the named field. The write validates the kind.
-func readRecipe(clause fields, name string) (r cluster.Recipe, err error) {
-	if r.Path, err = clause.path(name); err != nil {
-		return r, err
-	} else if len(r.Path) == 0 {
-		return r, invalid("%s: the root cannot be a recipe", name)
-	}
-	kind, err := clause.value("kind")
-	if r.Kind = kind.Str(); err != nil || kind.Kind() != tree.String {
-		return r, invalid("kind %.40s is not a string", clause["kind"].text)
-	}
-	if clause.has("class") {
-		text, _ := clause.value("class")
-		class := slices.Index(classNames, text.Str())
-		if class < 0 {
-			return r, invalid("class %.40s is not one of %q", clause["class"].text, classNames)
-		}
-		r.Class = cluster.Class(class)
-	}
-	if clause.has("adopt") {
-		adopt, err := clause.value("adopt")
-		if err != nil || adopt.Kind() != tree.Bool {
-			return r, invalid("adopt %.40s is neither true nor false", clause["adopt"].text)
-		} else if adopt.Bool() {
-			r.Accepts = func(cluster.Existing) bool { return true }
-		}
-	}
-	return r, nil
-}
 
 // requireDeclare returns an error unless the caller may make the declarations of t. It also asks for
 // Admin, because a Rights function that compares levels does not know that Admin includes Declare.
@@ -76,7 +31,7 @@ func (h *handler) recipes(ctx context.Context, c *call) error {
 	if err := c.require(Read, path); err != nil {
 		return err
 	} else if c.limit == 0 {
-		return invalid("parameter limit must be from 1 to %d", MaxListed)
+		return requestparse.Invalid("parameter limit must be from 1 to %d", MaxListed)
 	}
 	t, err := h.read(ctx, c.options)
 	if err != nil {
@@ -87,7 +42,7 @@ func (h *handler) recipes(ctx context.Context, c *call) error {
 	if text := cmp.Or(c.r.URL.Query().Get("state"), "false"); text == "true" {
 		states.in = h.inspector(c)
 	} else if text != "false" {
-		return invalid("state %.40q is neither true nor false", text)
+		return requestparse.Invalid("state %.40q is neither true nor false", text)
 	}
 	if d, ok := h.node.Declared(path); ok && len(d.Path) < len(path) && c.rights(Read, d.Path) {
 		page.Within = new(recipeOf(d))
@@ -117,16 +72,6 @@ func (h *handler) recipes(ctx context.Context, c *call) error {
 
 // maxRecipeListBytes ends a list of recipes with long paths early, so that the response stays small.
 const maxRecipeListBytes = 64 << 10
-
-// parseRecipeCursor parses api.Recipes.Next. The empty text starts a listing.
-func parseRecipeCursor(text string) (cluster.Declaration, error) {
-	kind, rest, _ := strings.Cut(text, ":")
-	path, err := tree.ParsePath(rest)
-	if text != "" && (err != nil || kind == "" || len(path) == 0) {
-		return cluster.Declaration{}, invalid(`after %.40q is not KIND:PATH, as in the field "next" of the previous page`, text)
-	}
-	return cluster.Declaration{Kind: kind, Path: path}, nil
-}
 
 // keptReasons says why a revert leaves a recipe of each class alone.
 var keptReasons = map[cluster.Class]string{

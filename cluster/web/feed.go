@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/tree"
 )
 
@@ -202,7 +203,7 @@ func (f *feed) authorizer(c *call) func(*http.Request) (Rights, error) {
 	first := true
 	return func(r *http.Request) (Rights, error) {
 		if pathErr != nil {
-			return nil, inField("parameter path", pathErr)
+			return nil, requestparse.InField("parameter path", pathErr)
 		}
 		s, err := f.choose(r, path)
 		switch {

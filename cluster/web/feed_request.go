@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/web/api"
 )
@@ -44,7 +45,7 @@ func (f *feed) hasViews() bool { return f != nil && f.Views != nil }
 func (f *feed) prepareParameters(values url.Values, e endpoint) error {
 	for _, name := range slices.Concat(formParameters, refusedParameters) {
 		if values.Has(name) && !slices.Contains(e.takes, name) {
-			return invalid("parameter %s is reserved, and this feed does not support it; give a parameter of the service another name", name)
+			return requestparse.Invalid("parameter %s is reserved, and this feed does not support it; give a parameter of the service another name", name)
 		}
 	}
 	maps.DeleteFunc(values, func(name string, _ []string) bool { return name != "timeout" && !slices.Contains(e.takes, name) })
@@ -61,7 +62,7 @@ func (h *handler) beforeAuthentication(c *call) (done bool, _ error) {
 	if !values.Has("revision") && !values.Has(api.StreamParameter) {
 		return false, nil
 	}
-	revision, err := parseRevision("parameter revision", values.Get("revision"))
+	revision, err := requestparse.Revision("parameter revision", values.Get("revision"))
 	switch {
 	case err != nil:
 		return false, err

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/eventframe"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/cluster/web/api"
 )
 
@@ -26,14 +28,14 @@ func (c *call) keepsResult() bool {
 }
 
 // hashOf returns the hash of what result writes, or "" if that fails or the stream ends.
-func (f *follower) hashOf(result content) string {
+func (f *follower) hashOf(result jsonwrite.Content) string {
 	err := f.h.framing.acquire(f.ctx)
 	if err != nil {
 		return ""
 	}
 	defer f.h.framing.release()
 	hash := sha256.New()
-	err = result.writeTo(hash)
+	err = result.Stream(hash)
 	if err != nil {
 		return ""
 	}
@@ -41,7 +43,7 @@ func (f *follower) hashOf(result content) string {
 }
 
 // idWithHash returns the ID with which a client that has result resumes at p, or "" if there can be none.
-func (f *follower) idWithHash(p cluster.Position, result content) string {
+func (f *follower) idWithHash(p cluster.Position, result jsonwrite.Content) string {
 	identity := f.c.w.Header().Get(api.IdentityHeader)
 	if identity == "" || f.h.node.Status().Level < resultHashLevel {
 		return ""
@@ -54,16 +56,16 @@ func (f *follower) idWithHash(p cluster.Position, result content) string {
 }
 
 // clientHas reports whether result belongs to the first event of the stream, and the client has shown that it has that result.
-func (f *follower) clientHas(result content) bool {
+func (f *follower) clientHas(result jsonwrite.Content) bool {
 	return !f.begun && f.from.hash != "" && f.hashOf(result) == f.from.hash
 }
 
 // sendUnchanged sends the first event in place of a reset, to a client that has its result.
 func (f *follower) sendUnchanged(event cluster.Event) error {
 	event.Reset = false
-	frame := markFrame(api.EventSynced, event.Revision, true, nil)
+	frame := eventframe.Mark(api.EventSynced, event.Revision, true, nil)
 	if f.c.delta {
-		frame = eventFrame(event, func(j *jsonWriter) { j.text(`,"patch":[]`) }, nil)
+		frame = eventframe.Event(event, func(j *jsonwrite.Writer) { j.Text(`,"patch":[]`) }, nil)
 	}
-	return f.send(event, false, func() (content, int64) { return frame, 0 })
+	return f.send(event, false, func() (jsonwrite.Content, int64) { return frame, 0 })
 }

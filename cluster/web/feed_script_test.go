@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/cluster/internal/httpapi/eventframe"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/tree"
 )
 
@@ -73,7 +75,7 @@ func TestFeedScriptInNodeJS(t *testing.T) {
 			t.Fatal(err)
 		}
 		var steps strings.Builder
-		err = content(func(j *jsonWriter) { writeSteps(j, patch(before, now)) }).writeTo(&steps)
+		err = jsonwrite.Content(func(j *jsonwrite.Writer) { eventframe.WriteSteps(j, eventframe.Patch(before, now)) }).Stream(&steps)
 		if err != nil {
 			t.Fatal(err)
 		}

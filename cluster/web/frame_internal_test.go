@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/eventframe"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/tree"
 )
 
@@ -17,13 +19,13 @@ import (
 func TestEncodingOfLargeEventsIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := Handler(nil, Config{}).(*handler)
-		large := cluster.Event{Value: tree.StringValue(strings.Repeat("x", bufferBytes)), Exists: true}
+		large := cluster.Event{Value: tree.StringValue(strings.Repeat("x", jsonwrite.BufferBytes)), Exists: true}
 		small := cluster.Event{Value: tree.StringValue("x"), Exists: true}
 		for range cap(h.framing) {
 			h.framing <- struct{}{}
 		}
 		send := func(ctx context.Context, e cluster.Event) error {
-			return newStream(httptest.NewRecorder(), h.cfg, h.framing).send(ctx, new(eventEncoder).frame(e))
+			return newStream(httptest.NewRecorder(), h.cfg, h.framing).send(ctx, new(eventframe.Encoder).Frame(e))
 		}
 		waiting := func(ctx context.Context) <-chan error {
 			made := make(chan error, 1)

@@ -17,7 +17,9 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/caller"
 	"example.com/gstate/cluster/internal/httpapi/intake"
+	"example.com/gstate/cluster/internal/httpapi/openapi"
 	"example.com/gstate/cluster/internal/httpapi/permit"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -173,7 +175,7 @@ type handler struct {
 	// restoring holds a token during a restore, which a second one would supersede.
 	restoring chan struct{}
 	// description returns the OpenAPI description, which is built on first use.
-	description func() openAPIDocument
+	description func() openapi.Document
 	// recipeMetrics returns the metrics that Node.Metrics lacks.
 	recipeMetrics func() []cluster.Metric
 }
@@ -297,7 +299,7 @@ func (h *handler) serveAuthorized(c *call, endpoint endpoint, writes bool) error
 	}
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return invalid("URL parameters: %v", err)
+		return requestparse.Invalid("URL parameters: %v", err)
 	}
 	if h.feed != nil {
 		err = h.feed.prepareParameters(query, endpoint)

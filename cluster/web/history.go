@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -78,7 +80,7 @@ func (h *handler) history(ctx context.Context, c *call) error {
 		}
 	}
 	if c.limit == 0 {
-		return invalid("limit 0 is not an integer from 1 to %d", MaxListed)
+		return requestparse.Invalid("limit 0 is not an integer from 1 to %d", MaxListed)
 	}
 	filter, err := parseStampFilter(c.r.URL.Query())
 	if err != nil {
@@ -180,11 +182,7 @@ func jsonWithin(item tree.Item, limit int) (text json.RawMessage, ok bool) {
 	if !item.Exists() || limit <= 0 {
 		return nil, !item.Exists()
 	}
-	size := measure{ctx: context.Background(), limit: limit, keep: limit}
-	if _, err := item.WriteTo(&size); err != nil {
-		return nil, false
-	}
-	return size.kept, true
+	return jsonwrite.Within(item, limit)
 }
 
 // compact discards the history before the revision in the body.
@@ -193,7 +191,7 @@ func (h *handler) compact(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	revision, err := body.revision("revision")
+	revision, err := body.Revision("revision")
 	if err != nil {
 		return fmt.Errorf("body: %w", err)
 	}

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
@@ -30,7 +31,7 @@ func entryOf(key string, item tree.Item) api.Entry {
 	value := item.Value()
 	e.Length = value.Len()
 	if e.Length <= maxListedValueBytes {
-		e.Value = rawJSON(value)
+		e.Value = jsonwrite.Raw(value)
 	}
 	return e
 }
@@ -58,14 +59,14 @@ func (h *handler) children(ctx context.Context, c *call) error {
 	e.Children = entries
 	h.addLifetimes(c, path, &e)
 	e.Children = nil // the response has them next to the item
-	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
-		j.text(`{"revision":`).number(t.Revision()).text(`,"exists":`).boolean(exists)
+	return respondStreamed(ctx, c.w, func(j *jsonwrite.Writer) {
+		j.Text(`{"revision":`).Number(t.Revision()).Text(`,"exists":`).Boolean(exists)
 		if exists {
-			j.text(`,"item":`).small(e)
+			j.Text(`,"item":`).Small(e)
 		}
-		j.text(`,"offset":`).number(uint64(offset)).text(`,"children":`)
-		writeList(j, entries, func(e api.Entry) { j.small(e) })
-		j.text("}")
+		j.Text(`,"offset":`).Number(uint64(offset)).Text(`,"children":`)
+		jsonwrite.List(j, entries, func(e api.Entry) { j.Small(e) })
+		j.Text("}")
 	})
 }
 

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/cluster/internal/httpapi/lockqueue"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
@@ -34,10 +36,10 @@ func (h *handler) acquireLock(ctx context.Context, c *call) error {
 		return err
 	}
 	wait := c.timeout
-	if body.has("wait") {
-		text, _ := body.value("wait")
+	if body.Has("wait") {
+		text, _ := body.Value("wait")
 		if wait, err = api.ParseDuration(text.Str()); err != nil || wait < 0 || wait > MaxTimeout {
-			return invalid(`body: wait %.40s is not a duration string from "0s" to "1m"`, body["wait"].text)
+			return requestparse.Invalid(`body: wait %.40s is not a duration string from "0s" to "1m"`, body["wait"].Text)
 		}
 	}
 	// A waiter learns about the other entries, even if it never has to insert its own.
@@ -61,7 +63,7 @@ func (h *handler) acquireLock(ctx context.Context, c *call) error {
 	}
 	var token uint64
 	switch {
-	case !body.has("path"):
+	case !body.Has("path"):
 		token, err = waiter.Acquire(ctx, &lockStore{h: h, c: c}, wait)
 	case idempotency.FromContext(ctx) != nil:
 		token, err = h.acquireWithKey(ctx, c, waiter, wait)
@@ -71,7 +73,7 @@ func (h *handler) acquireLock(ctx context.Context, c *call) error {
 		}
 	}
 	// A client that has named a new entry needs the error locked, which has the entry's token.
-	if refused && errors.Is(err, api.CodeLocked) && (body.has("path") || waiter.Token != 0) {
+	if refused && errors.Is(err, api.CodeLocked) && (body.Has("path") || waiter.Token != 0) {
 		return errDescriptors
 	} else if err != nil {
 		return err
@@ -174,34 +176,34 @@ func (h *handler) releaseLock(ctx context.Context, c *call) error {
 }
 
 // readWaiter reads the body of a lock route, which has the required fields and may have the optional ones.
-func (c *call) readWaiter(ctx context.Context, required []string, optional ...string) (body fields, w lockqueue.Waiter, err error) {
+func (c *call) readWaiter(ctx context.Context, required []string, optional ...string) (body requestparse.Fields, w lockqueue.Waiter, err error) {
 	if body, err = c.readUnconditional(ctx, required, optional...); err != nil {
 		return nil, w, err
 	}
 	switch {
-	case body.has("path") == body.has("entry"), body.has("path") && body.has("token"):
-		err = invalid(`expected either "path", or "entry" with an optional "token"`)
-	case body.has("path"):
-		w.Entry, err = body.path("path")
+	case body.Has("path") == body.Has("entry"), body.Has("path") && body.Has("token"):
+		err = requestparse.Invalid(`expected either "path", or "entry" with an optional "token"`)
+	case body.Has("path"):
+		w.Entry, err = body.Path("path")
 		w.Entry = w.Entry.Child(newEntryKey(ctx))
 	default:
-		w.Entry, err = body.path("entry")
+		w.Entry, err = body.Path("entry")
 	}
 	if err == nil && len(w.Entry) < 2 {
-		err = invalid("the root cannot be a lock")
+		err = requestparse.Invalid("the root cannot be a lock")
 	}
-	if err == nil && body.has("token") {
-		w.Token, err = body.revision("token")
+	if err == nil && body.Has("token") {
+		w.Token, err = body.Revision("token")
 	}
-	if err == nil && body.has("ttl") {
-		if w.TTL, err = body.ttl("ttl"); err == nil && w.TTL < lockqueue.MinTTL {
-			err = invalid("ttl %v is below the minimum of %v", w.TTL, lockqueue.MinTTL)
+	if err == nil && body.Has("ttl") {
+		if w.TTL, err = body.TTL("ttl"); err == nil && w.TTL < lockqueue.MinTTL {
+			err = requestparse.Invalid("ttl %v is below the minimum of %v", w.TTL, lockqueue.MinTTL)
 		}
 	}
-	if w.Value = tree.BoolValue(true); err == nil && body.has("value") {
-		w.Value, err = body.value("value")
+	if w.Value = tree.BoolValue(true); err == nil && body.Has("value") {
+		w.Value, err = body.Value("value")
 	}
-	return body, w, inField("body", err)
+	return body, w, requestparse.InField("body", err)
 }
 
 // newEntryKey returns a key like that of a recipe's entry. It is the same for each repetition of a request.
@@ -217,7 +219,7 @@ func newEntryKey(ctx context.Context) string {
 func (h *handler) lockHolder(ctx context.Context, c *call) error {
 	lock := c.pathOrRoot()
 	if len(lock) == 0 {
-		return invalid("parameter path must name a lock")
+		return requestparse.Invalid("parameter path must name a lock")
 	}
 	if err := c.require(Read, lock); err != nil {
 		return err
@@ -235,8 +237,8 @@ func (h *handler) lockHolder(ctx context.Context, c *call) error {
 	}
 	entry := lock.Child(slices.MinFunc(entries, lockqueue.Compare).Key)
 	item, _ := t.Get(entry)
-	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
-		j.text(`{"entry":`).quoted(entry.String()).text(`,"token":`).number(item.Created()).text(`,"value":`).value(item).text("}")
+	return respondStreamed(ctx, c.w, func(j *jsonwrite.Writer) {
+		j.Text(`{"entry":`).Quoted(entry.String()).Text(`,"token":`).Number(item.Created()).Text(`,"value":`).Value(item).Text("}")
 	})
 }
 

@@ -20,7 +20,7 @@ func TestHTTPPageListsTheEndpoints(t *testing.T) {
 		methods := slices.SortedFunc(maps.Keys(all[path]), func(a, b string) int { return slices.Index(order, a) - slices.Index(order, b) })
 		for _, method := range methods {
 			e := all[path][method]
-			rows = append(rows, []string{"`" + method + " " + placeholders.Replace(path) + "`", e.doc.summary, e.permission(method)})
+			rows = append(rows, []string{"`" + method + " " + placeholders.Replace(path) + "`", e.doc.Summary, e.permission(method)})
 		}
 	}
 	generated.Block(t, "docs/http-api.md", "endpoints", generated.Table([]string{"Request", "Purpose", "Permission"}, rows))

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/web/api"
 )
@@ -29,11 +30,11 @@ func (h *handler) addMember(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	id, err := request.value("id")
+	id, err := request.Value("id")
 	if err != nil {
 		return err
 	}
-	address, err := request.value("address")
+	address, err := request.Value("address")
 	if err != nil {
 		return err
 	}
@@ -51,14 +52,14 @@ func (h *handler) changeMember(ctx context.Context, c *call) error {
 		return err
 	}
 	change := h.node.TransferLeadership
-	switch [2]string{string(request["voter"].text), string(request["leader"].text)} {
+	switch [2]string{string(request["voter"].Text), string(request["leader"].Text)} {
 	case [2]string{"", "true"}:
 	case [2]string{"true", ""}:
 		change = h.node.PromoteMember
 	case [2]string{"false", ""}:
 		change = h.node.DemoteMember
 	default:
-		return invalid(`body: expected {"voter": true}, {"voter": false} or {"leader": true}`)
+		return requestparse.Invalid(`body: expected {"voter": true}, {"voter": false} or {"leader": true}`)
 	}
 	return h.changeMembers(ctx, c, func() error { return change(ctx, c.path[0]) })
 }

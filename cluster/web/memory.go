@@ -6,31 +6,13 @@ import (
 	"fmt"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
-// Upper bounds on heap sizes, in bytes.
-const (
-	// tokenMemory is one token of a query while it is parsed.
-	tokenMemory = 384
-	// listedMemory is an entry of a listing, without its value.
-	listedMemory = 320
-	// escapedBytes is the longest JSON form of one byte.
-	escapedBytes = 6
-	// changeMemory is a tree.Delta or a step in a growing slice, and builtMemory one item of its values.
-	changeMemory, builtMemory = 192, 64
-)
-
-// parsedMemory bounds the memory of parsing a query in either form. A query with too many tokens is
-// not parsed.
-func parsedMemory(query []byte) int64 {
-	tokens := countTokens(query)
-	if tokens > MaxQueryTokens {
-		return 0
-	}
-	return int64(tokens)*tokenMemory + 2*int64(len(query))
-}
+// listedMemory bounds the heap size of an entry of a listing, without its value.
+const listedMemory = 320
 
 // reserveEvaluation waits for the memory to evaluate query on t and to send its result.
 func (h *handler) reserveEvaluation(ctx context.Context, c *call, query tree.Query, t *tree.Tree, indexes []tree.Index) error {
@@ -55,23 +37,10 @@ func listingMemory(item tree.Item, limit, depth int) int64 {
 	if depth > 1 {
 		entries = min(item.Count(), api.MaxListed)
 	}
-	return int64(entries)*listedMemory + escapedBytes*int64(min(entries*maxListedValueBytes, item.Bytes()))
+	return int64(entries)*listedMemory + jsonwrite.EscapedBytes*int64(min(entries*maxListedValueBytes, item.Bytes()))
 }
 
 // searchMemory bounds the memory of a search of item: the paths of the hits, and one value in lower case.
 func searchMemory(item tree.Item, limit int) int64 {
 	return int64(min(item.Count()+1, limit))*(64+16*tree.MaxDepth) + 2*int64(min(item.Bytes(), tree.MaxValueBytes))
-}
-
-// changesMemory returns the size of the differences that the frame of an event holds.
-func changesMemory(changes []tree.Delta, steps []step) (bytes int64) {
-	for _, d := range changes {
-		bytes += changeMemory + 16*int64(len(d.Path)) + builtMemory*int64(d.Old.Size().Items+d.New.Size().Items-2)
-	}
-	for _, s := range steps {
-		if bytes += changeMemory + int64(len(s.Path)); s.Value != nil {
-			bytes += builtMemory * int64(s.Value.Size().Items)
-		}
-	}
-	return bytes
 }

@@ -8,6 +8,8 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/openapi"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/web/api"
@@ -26,11 +28,11 @@ type relocation struct {
 func relocationRoute(move bool, id, summary, permission string) resource {
 	return resource{http.MethodPost: {
 		serve: func(h *handler, ctx context.Context, c *call) error { return h.relocate(ctx, c, move) }, who: callers,
-		doc: operationDoc{
-			id: id, summary: summary, permission: permission,
-			note:    "The request fails with wrong_kind if more than the value would have to be carried over, such as a TTL or a recipe.",
-			request: jsonOf(requestObject(schemas{"from": ref("Path"), "to": ref("Path")}, "from", "to")), response: jsonNamed("WriteResult"),
-			repeat: repetition{text: "A repetition with the same key gets the first response. A request that the node refuses before it writes does not use up its key."},
+		doc: openapi.OperationDoc{
+			ID: id, Summary: summary, Permission: permission,
+			Note:    "The request fails with wrong_kind if more than the value would have to be carried over, such as a TTL or a recipe.",
+			Request: openapi.JSONOf(openapi.RequestObject(openapi.Schemas{"from": openapi.Ref("Path"), "to": openapi.Ref("Path")}, "from", "to")), Response: openapi.JSONNamed("WriteResult"),
+			Repeat: openapi.Repetition{Text: "A repetition with the same key gets the first response. A request that the node refuses before it writes does not use up its key."},
 		},
 	}}
 }
@@ -63,15 +65,15 @@ func (c *call) readRelocation(ctx context.Context, move bool) (relocation, error
 	if err != nil {
 		return relocation{}, err
 	}
-	from, fromErr := body.path("from")
-	to, toErr := body.path("to")
+	from, fromErr := body.Path("from")
+	to, toErr := body.Path("to")
 	switch {
 	case fromErr != nil || toErr != nil:
-		err = inField("body", cmp.Or(fromErr, toErr))
+		err = requestparse.InField("body", cmp.Or(fromErr, toErr))
 	case len(from) == 0 || len(to) == 0:
-		err = invalid("the root can be neither the source nor the destination")
+		err = requestparse.Invalid("the root can be neither the source nor the destination")
 	case to.HasPrefix(from):
-		err = invalid("the destination %v is at or inside the source %v", to, from)
+		err = requestparse.Invalid("the destination %v is at or inside the source %v", to, from)
 	case move:
 		err = c.require(Write, from)
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/cluster/internal/httpapi/openapi"
 	"example.com/gstate/internal/generated"
 )
 
@@ -36,7 +37,7 @@ func TestDescriptionHasTheCommentsOfTheWireTypes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	generated.File(t, "cluster/web/openapi_comments.json", text.String())
+	generated.File(t, "cluster/internal/httpapi/openapi/comments.json", text.String())
 }
 
 func TestFieldsAreDescribedInTheTermsOfJSON(t *testing.T) {
@@ -54,7 +55,7 @@ func TestFieldsAreDescribedInTheTermsOfJSON(t *testing.T) {
 			t.Errorf("%s.%s is described as %q, want %q in that", c.object, c.field, got, c.want)
 		}
 	}
-	if stringSchema.Description != "" || integerSchema.Description != "" {
+	if openapi.String.Description != "" || openapi.Integer.Description != "" {
 		t.Error("a field's comment has changed a shared schema")
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"example.com/gstate/cluster/internal/httpapi/openapi"
 )
 
 func TestEveryRouteAndParameterIsDescribed(t *testing.T) {
@@ -31,15 +33,15 @@ func TestEveryRouteAndParameterIsDescribed(t *testing.T) {
 func TestDescriptionGivesGeneratorsUsableTypes(t *testing.T) {
 	document := describeAPI()
 	all := document.Components.Schemas
-	if codes := all["ErrorCode"].Enum; !slices.Contains(codes, "not_found") || all["Problem"].Properties["code"].Ref != ref("ErrorCode").Ref {
+	if codes := all["ErrorCode"].Enum; !slices.Contains(codes, "not_found") || all["Problem"].Properties["code"].Ref != openapi.Ref("ErrorCode").Ref {
 		t.Errorf("the error codes are %q", codes)
 	}
-	if all["Event"].Properties["patch"].Items.Ref != ref("PatchOperation").Ref {
+	if all["Event"].Properties["patch"].Items.Ref != openapi.Ref("PatchOperation").Ref {
 		t.Error("the elements of a patch have no named type")
 	}
 	text, _ := json.Marshal(document)
 	for name := range all {
-		if !strings.Contains(string(text), ref(name).Ref+`"`) {
+		if !strings.Contains(string(text), openapi.Ref(name).Ref+`"`) {
 			t.Errorf("nothing refers to %s, so a generator may omit it", name)
 		}
 	}

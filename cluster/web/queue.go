@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/eventframe"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/writes/author"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/recipe"
@@ -23,20 +26,20 @@ import (
 var queueFields = []string{"max_deliveries", "dead_letters", "backoff", "max_backoff"}
 
 // openQueue returns the queue that a body describes, or the first error in the body.
-func (h *handler) openQueue(c *call, b *recipeBody) (*recipe.Queue, error) {
+func (h *handler) openQueue(c *call, b *requestparse.RecipeBody) (*recipe.Queue, error) {
 	cfg := recipe.QueueConfig{
-		TTL: b.duration("ttl"), Deliveries: b.count("max_deliveries"), DeadLetters: b.itemPath("dead_letters"),
-		Backoff: b.duration("backoff"), MaxBackoff: b.duration("max_backoff"),
+		TTL: b.Duration("ttl"), Deliveries: b.Count("max_deliveries"), DeadLetters: b.ItemPath("dead_letters"),
+		Backoff: b.Duration("backoff"), MaxBackoff: b.Duration("max_backoff"),
 	}
-	b.expect(cfg.MaxBackoff >= cfg.Backoff, "max_backoff", "at least backoff")
-	err := cmp.Or(b.err, c.require(Read, b.recipe))
+	b.Expect(cfg.MaxBackoff >= cfg.Backoff, "max_backoff", "at least backoff")
+	err := cmp.Or(b.Err, c.require(Read, b.Recipe))
 	if err == nil && cfg.DeadLetters != nil {
 		err = c.require(Write, cfg.DeadLetters)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return recipe.NewQueue(h.node, b.recipe, cfg)
+	return recipe.NewQueue(h.node, b.Recipe, cfg)
 }
 
 // queueRevision returns the local revision.
@@ -47,10 +50,10 @@ func (h *handler) putTask(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	at, err := time.Parse(time.RFC3339, b.text("at"))
-	b.expect(err == nil, "at", `a time such as "2030-01-31T08:00:00Z"`)
-	value, options := b.parsed("value"), recipe.PutOptions{At: at, Delay: b.duration("delay"), Unique: b.text("unique")}
-	options.UniqueWhileWaiting, options.Sequence = b.flag("unique_while_waiting"), b.text("sequence")
+	at, err := time.Parse(time.RFC3339, b.Text("at"))
+	b.Expect(err == nil, "at", `a time such as "2030-01-31T08:00:00Z"`)
+	value, options := b.Parsed("value"), recipe.PutOptions{At: at, Delay: b.Duration("delay"), Unique: b.Text("unique")}
+	options.UniqueWhileWaiting, options.Sequence = b.Flag("unique_while_waiting"), b.Text("sequence")
 	q, err := h.openQueue(c, b)
 	if err != nil {
 		return err
@@ -82,9 +85,9 @@ func (h *handler) takeTask(ctx context.Context, c *call) error {
 		return err
 	}
 	wait := c.timeout
-	if b.has("wait") {
-		wait = b.duration("wait")
-		b.expect(wait <= MaxTimeout, "wait", `a duration from "0s" to "1m"`)
+	if b.Has("wait") {
+		wait = b.Duration("wait")
+		b.Expect(wait <= MaxTimeout, "wait", `a duration from "0s" to "1m"`)
 	}
 	q, err := h.openQueue(c, b)
 	if err != nil {
@@ -130,30 +133,30 @@ func (c *call) deliver(task *recipe.Task) error {
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), c.timeout)
 	defer cancel()
-	if err := c.memory.Buffer(ctx, builtMemory*int64(task.Value().Size().Items)); err != nil {
+	if err := c.memory.Buffer(ctx, eventframe.BuiltMemory*int64(task.Value().Size().Items)); err != nil {
 		return err
 	}
 	if err := c.permit.Confirm(); err != nil {
 		return err
 	}
-	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
-		j.text(`{"revision":`).number(task.Token()).text(`,"task":{"key":`).quoted(task.Key()).text(`,"token":`).number(task.Token())
-		j.text(`,"entry":`).quoted(task.Path().String()).text(`,"value":`).value(task.Value()).text(`,"deliveries":`).number(uint64(task.Deliveries()))
+	return respondStreamed(ctx, c.w, func(j *jsonwrite.Writer) {
+		j.Text(`{"revision":`).Number(task.Token()).Text(`,"task":{"key":`).Quoted(task.Key()).Text(`,"token":`).Number(task.Token())
+		j.Text(`,"entry":`).Quoted(task.Path().String()).Text(`,"value":`).Value(task.Value()).Text(`,"deliveries":`).Number(uint64(task.Deliveries()))
 		if task.Reason() != "" {
-			j.text(`,"reason":`).quoted(task.Reason())
+			j.Text(`,"reason":`).Quoted(task.Reason())
 		}
-		j.text("}}")
+		j.Text("}}")
 	})
 }
 
 // readDelivery reads a body that names a delivery.
-func (c *call) readDelivery(ctx context.Context, optional ...string) (*recipeBody, error) {
+func (c *call) readDelivery(ctx context.Context, optional ...string) (*requestparse.RecipeBody, error) {
 	return c.readRecipeBody(ctx, []string{"key", "token"}, slices.Concat([]string{"ttl"}, queueFields, optional)...)
 }
 
 // changeDelivery applies change to the delivery that a body names.
-func (h *handler) changeDelivery(ctx context.Context, c *call, b *recipeBody, change func(*recipe.Task) error) error {
-	key, token := b.text("key"), b.token()
+func (h *handler) changeDelivery(ctx context.Context, c *call, b *requestparse.RecipeBody, change func(*recipe.Task) error) error {
+	key, token := b.Text("key"), b.Token()
 	q, err := h.openQueue(c, b)
 	if err != nil {
 		return err
@@ -189,11 +192,11 @@ func (h *handler) ackTask(ctx context.Context, c *call) error {
 		return err
 	}
 	var effects cluster.Transaction
-	if b.has("then") {
-		b.note(readClauses(newBodyReader(b.fields["then"]), "operation", operationForms, nil, &effects.Then))
+	if b.Has("then") {
+		b.Note(requestparse.ReadClauses(requestparse.NewBodyReader(b.Fields["then"]), "operation", requestparse.OperationForms, nil, &effects.Then))
 	}
 	reads, writes := effects.Access()
-	if err := cmp.Or(b.err, c.require(Write, writes...), c.require(Read, reads...), c.requireDeclare(effects)); err != nil {
+	if err := cmp.Or(b.Err, c.require(Write, writes...), c.require(Read, reads...), c.requireDeclare(effects)); err != nil {
 		return err
 	}
 	effects = c.protectLeaves(effects)
@@ -206,18 +209,18 @@ func (h *handler) failTask(ctx context.Context, c *call) error {
 		return err
 	}
 	var reason error
-	if text := b.text("reason"); text != "" {
+	if text := b.Text("reason"); text != "" {
 		reason = errors.New(text)
 	}
-	giveUp, delay := b.flag("give_up"), b.duration("postpone")
-	if b.has("postpone") && (giveUp || reason != nil) {
-		b.note(invalid(`"postpone" conflicts with "give_up" and "reason"`))
+	giveUp, delay := b.Flag("give_up"), b.Duration("postpone")
+	if b.Has("postpone") && (giveUp || reason != nil) {
+		b.Note(requestparse.Invalid(`"postpone" conflicts with "give_up" and "reason"`))
 	}
 	return h.changeDelivery(ctx, c, b, func(task *recipe.Task) error {
 		switch {
 		case giveUp:
 			return task.GiveUp(ctx, reason)
-		case b.has("postpone"):
+		case b.Has("postpone"):
 			return task.Postpone(ctx, delay)
 		}
 		return task.Fail(ctx, reason)

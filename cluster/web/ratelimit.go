@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster/internal/httpapi/caller"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
@@ -91,20 +92,20 @@ func (h *handler) onlyKeepsLeases(ctx context.Context, c *call) bool {
 		return false
 	}
 	// Any other clause fails to parse.
-	accept := func(fields, string) (bool, error) { return true, nil }
-	release := pathForm(func(path tree.Path) bool { return h.releases(ctx, c, path) })
-	renew := pathForm(func(path tree.Path) bool { return h.renews(ctx, c, path) })
-	renew.required = "ttl"
-	conditions := forms[bool]{"held": {required: "token", read: accept}, "exists": {read: accept}}
-	operations := forms[bool]{"expire": renew, "remove": release, "delete": release}
+	accept := func(requestparse.Fields, string) (bool, error) { return true, nil }
+	release := requestparse.PathForm(func(path tree.Path) bool { return h.releases(ctx, c, path) })
+	renew := requestparse.PathForm(func(path tree.Path) bool { return h.renews(ctx, c, path) })
+	renew.Required = "ttl"
+	conditions := requestparse.Forms[bool]{"held": {Required: "token", Read: accept}, "exists": {Read: accept}}
+	operations := requestparse.Forms[bool]{"expire": renew, "remove": release, "delete": release}
 
 	var exempt []bool
-	r := newBodyReader(span{text: body, body: body})
-	err = r.object([]string{"if", "then"}, func(name string) error {
+	r := requestparse.NewBodyReader(requestparse.Span{Text: body, Body: body})
+	err = r.KnownFields([]string{"if", "then"}, func(name string) error {
 		if name == "if" {
-			return readClauses(r, "condition", conditions, nil, new([]bool))
+			return requestparse.ReadClauses(r, "condition", conditions, nil, new([]bool))
 		}
-		return readClauses(r, "operation", operations, nil, &exempt)
+		return requestparse.ReadClauses(r, "operation", operations, nil, &exempt)
 	})
 	return err == nil && len(exempt) > 0 && !slices.Contains(exempt, false)
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/recipe"
@@ -26,8 +27,8 @@ func (h *handler) breakLock(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	token := b.token()
-	return h.intervene(ctx, c, b, func(ctx context.Context, o recipe.Operator) (int, error) { return o.BreakLock(ctx, b.recipe, token) })
+	token := b.Token()
+	return h.intervene(ctx, c, b, func(ctx context.Context, o recipe.Operator) (int, error) { return o.BreakLock(ctx, b.Recipe, token) })
 }
 
 func (h *handler) retryTasks(ctx context.Context, c *call) error {
@@ -35,15 +36,15 @@ func (h *handler) retryTasks(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	key, all := b.text("key"), b.flag("all")
-	if all == b.has("key") {
-		b.note(invalid(`expected either "key", or "all": true`))
+	key, all := b.Text("key"), b.Flag("all")
+	if all == b.Has("key") {
+		b.Note(requestparse.Invalid(`expected either "key", or "all": true`))
 	}
 	return h.intervene(ctx, c, b, func(ctx context.Context, o recipe.Operator) (int, error) {
 		if all {
-			return o.RetryDeadLetters(ctx, b.recipe)
+			return o.RetryDeadLetters(ctx, b.Recipe)
 		}
-		return 1, o.RetryTask(ctx, b.recipe, key)
+		return 1, o.RetryTask(ctx, b.Recipe, key)
 	})
 }
 
@@ -52,8 +53,8 @@ func (h *handler) cancelTask(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	key := b.text("key")
-	return h.intervene(ctx, c, b, func(ctx context.Context, o recipe.Operator) (int, error) { return 1, o.CancelTask(ctx, b.recipe, key) })
+	key := b.Text("key")
+	return h.intervene(ctx, c, b, func(ctx context.Context, o recipe.Operator) (int, error) { return 1, o.CancelTask(ctx, b.Recipe, key) })
 }
 
 func (h *handler) purgeQueue(ctx context.Context, c *call) error {
@@ -61,8 +62,8 @@ func (h *handler) purgeQueue(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	state := recipe.TaskState(b.text("state"))
-	return h.intervene(ctx, c, b, func(ctx context.Context, o recipe.Operator) (int, error) { return o.PurgeQueue(ctx, b.recipe, state) })
+	state := recipe.TaskState(b.Text("state"))
+	return h.intervene(ctx, c, b, func(ctx context.Context, o recipe.Operator) (int, error) { return o.PurgeQueue(ctx, b.Recipe, state) })
 }
 
 // control returns the endpoint of an intervention that always makes the same write, which can carry the idempotency key.
@@ -76,7 +77,7 @@ func control(do func(recipe.Operator, context.Context, tree.Path) error) func(*h
 		if err != nil {
 			return err
 		}
-		if err := do(recipe.NewOperator(h.node, c.access(Write)), ctx, b.recipe); err != nil {
+		if err := do(recipe.NewOperator(h.node, c.access(Write)), ctx, b.Recipe); err != nil {
 			return c.rights.Redact(err)
 		}
 		return respond(c.w, http.StatusOK, api.Intervention{Revision: h.node.Tree().Revision()})
@@ -104,18 +105,18 @@ func setPaused(paused bool) func(*handler, context.Context, *call) error {
 		// The write stores the result under an idempotency key, and replaces the note of a repetition.
 		request := cmp.Or(idempotency.FromContext(ctx), new(idempotency.Request))
 		request.Note = idempotency.Note{1, 0} // a note must not be zero
-		if _, was := before.Get(b.recipe.Child(queuelayout.Paused)); was != paused {
+		if _, was := before.Get(b.Recipe.Child(queuelayout.Paused)); was != paused {
 			request.Note[1] = 1
 		}
-		if err := do(recipe.NewOperator(h.node, c.access(Write)), ctx, b.recipe); err != nil {
+		if err := do(recipe.NewOperator(h.node, c.access(Write)), ctx, b.Recipe); err != nil {
 			return c.rights.Redact(err)
 		}
 		return respond(c.w, http.StatusOK, api.Intervention{Revision: h.node.Tree().Revision(), Affected: int(request.Note[1])})
 	}
 }
 
-func (h *handler) intervene(ctx context.Context, c *call, b *recipeBody, do action) error {
-	if err := cmp.Or(b.err, c.require(Read, b.recipe)); err != nil {
+func (h *handler) intervene(ctx context.Context, c *call, b *requestparse.RecipeBody, do action) error {
+	if err := cmp.Or(b.Err, c.require(Read, b.Recipe)); err != nil {
 		return err
 	}
 	err := cmp.Or(c.permit.CatchUp(ctx), c.permit.Confirm())
@@ -126,7 +127,7 @@ func (h *handler) intervene(ctx context.Context, c *call, b *recipeBody, do acti
 	if o := recipe.NewOperator(h.node, c.access(Write)); idempotency.FromContext(ctx) == nil {
 		affected, err = do(ctx, o)
 	} else {
-		affected, err = h.interveneOnce(ctx, c, o, b.recipe, do)
+		affected, err = h.interveneOnce(ctx, c, o, b.Recipe, do)
 	}
 	if err != nil {
 		return c.rights.Redact(err)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -34,7 +36,7 @@ func (h *handler) inspector(c *call) *recipe.Inspector {
 func (h *handler) inspectPath(ctx context.Context, c *call) (*recipe.Inspector, tree.Path, error) {
 	path := c.pathOrRoot()
 	if len(path) == 0 {
-		return nil, nil, invalid("parameter path must name a recipe")
+		return nil, nil, requestparse.Invalid("parameter path must name a recipe")
 	}
 	if err := c.require(Read, path); err != nil {
 		return nil, nil, err
@@ -84,7 +86,7 @@ const (
 	// maxStateBytes bounds statePage.bytes, except for the last item. stateBytes is the fixed part of a state or an entry.
 	maxStateBytes, stateBytes = 512 << 10, 128
 	// encodingFactor converts such a size to the memory for building and encoding the response.
-	encodingFactor = escapedBytes + 2
+	encodingFactor = jsonwrite.EscapedBytes + 2
 )
 
 // add appends the state of a recipe, with at most the given number of entries.

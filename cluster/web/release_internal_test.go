@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/internal/testkit/release"
 )
@@ -27,16 +28,16 @@ func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {
 	for _, known := range append([]errorMapping{mappingOf(nil)}, errorMappings...) {
 		names = append(names, fmt.Sprint("error ", string(known.code), " ", known.status))
 	}
-	names = append(names, clauseNames("condition", conditionForms)...)
-	names = append(names, clauseNames("operation", operationForms)...)
+	names = append(names, clauseNames("condition", requestparse.ConditionForms)...)
+	names = append(names, clauseNames("operation", requestparse.OperationForms)...)
 	release.Check(t, "testdata/released.txt", names)
 }
 
 // clauseNames lists the kinds of transaction clauses with their JSON fields.
-func clauseNames[T any](label string, all forms[T]) (names []string) {
+func clauseNames[T any](label string, all requestparse.Forms[T]) (names []string) {
 	for kind, form := range all {
-		names = append(names, strings.TrimSpace(label+" "+kind+" "+form.required))
-		for _, optional := range form.optional {
+		names = append(names, strings.TrimSpace(label+" "+kind+" "+form.Required))
+		for _, optional := range form.Optional {
 			names = append(names, label+" "+kind+" ["+optional+"]")
 		}
 	}

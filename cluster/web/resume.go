@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/web/api"
 )
 
@@ -54,7 +56,7 @@ func (c *call) lastPosition() (*cluster.Position, eventOrigin, error) {
 	text = cmp.Or(text, c.r.Header.Get(api.TimeHeader), "0")
 	time, err := strconv.ParseUint(text, 10, 63)
 	if err != nil {
-		return nil, eventOrigin{}, invalid("the time %.40q in %s or in the event ID is not a non-negative integer", text, api.TimeHeader)
+		return nil, eventOrigin{}, requestparse.Invalid("the time %.40q in %s or in the event ID is not a non-negative integer", text, api.TimeHeader)
 	}
 	identity = cmp.Or(identity, c.r.Header.Get(api.IdentityHeader))
 	return &cluster.Position{Revision: *revision, Time: int64(time)}, eventOrigin{identity, hash}, nil
@@ -79,11 +81,11 @@ const minRetryMillis, maxRetryMillis = 2000, 5000
 
 // withRetry adds a block with a random reconnection time to a frame, so that the browsers which lose a
 // node together do not return together.
-func withRetry(frame content) content {
+func withRetry(frame jsonwrite.Content) jsonwrite.Content {
 	millis := minRetryMillis + rand.Uint64N(maxRetryMillis-minRetryMillis)
-	return func(j *jsonWriter) {
+	return func(j *jsonwrite.Writer) {
 		frame(j)
-		j.text("retry: ").number(millis).text("\n\n")
+		j.Text("retry: ").Number(millis).Text("\n\n")
 	}
 }
 
@@ -94,20 +96,20 @@ const timeSeparator = "~"
 //
 // For an EventSource that is a block with only an id. It dispatches no event for the block, but reconnects
 // with that id. The id of the event itself remains its revision, on which pages rely.
-func (h *handler) positionWriter(c *call) func(content, cluster.Position) content {
+func (h *handler) positionWriter(c *call) func(jsonwrite.Content, cluster.Position) jsonwrite.Content {
 	identity, timed := c.w.Header().Get(api.IdentityHeader), c.r.Header.Get(api.TimeHeader) != ""
 	identified := c.isEventSource() && identity != ""
 	if !timed && !identified {
-		return func(frame content, _ cluster.Position) content { return frame }
+		return func(frame jsonwrite.Content, _ cluster.Position) jsonwrite.Content { return frame }
 	}
-	return func(frame content, p cluster.Position) content {
-		return func(j *jsonWriter) {
+	return func(frame jsonwrite.Content, p cluster.Position) jsonwrite.Content {
+		return func(j *jsonwrite.Writer) {
 			if timed {
-				j.text("time: ").number(uint64(p.Time)).text("\n")
+				j.Text("time: ").Number(uint64(p.Time)).Text("\n")
 			}
 			frame(j)
 			if identified {
-				j.text("id: ").number(p.Revision).text("-" + identity).text(timeSeparator).number(uint64(p.Time)).text("\n\n")
+				j.Text("id: ").Number(p.Revision).Text("-" + identity).Text(timeSeparator).Number(uint64(p.Time)).Text("\n\n")
 			}
 		}
 	}
@@ -120,14 +122,14 @@ func parseEventID(name, text string) (_ *uint64, identity string, _ error) {
 	if number, rest, _ := strings.Cut(text, "-"); len(rest) >= minIdentityBytes {
 		text, identity = number, rest
 	}
-	revision, err := parseRevision(name, text)
+	revision, err := requestparse.Revision(name, text)
 	return &revision, identity, err
 }
 
 // lastEventID returns the revision of the client's last event or nil, and the identity in its id or "".
 // Last-Event-ID takes precedence over the since parameter, because an EventSource reconnects with its original URL.
 func (c *call) lastEventID() (_ *uint64, identity string, _ error) {
-	text, given, err := single(c.r.Header, "Last-Event-ID")
+	text, given, err := requestparse.Single(c.r.Header, "Last-Event-ID")
 	if err != nil || !given {
 		return c.options.since, c.options.sinceIdentity, err
 	}

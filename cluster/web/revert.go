@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/recovery/revert"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/web/api"
@@ -17,13 +18,13 @@ import (
 // revert makes an item what it was at an earlier revision or time, or only reports the differences.
 func (h *handler) revert(ctx context.Context, c *call) error {
 	if c.options.path == nil || !c.exact {
-		return invalid("a revert needs the parameter path, which is empty for the root, and either rev or at")
+		return requestparse.Invalid("a revert needs the parameter path, which is empty for the root, and either rev or at")
 	}
 	path, right := *c.options.path, Write
 	if c.dryRun {
 		right = Read
 	}
-	err := cmp.Or(c.require(right, path), c.requireHistory(path), rejectConditions(c.r.Header), h.stoppedErr())
+	err := cmp.Or(c.require(right, path), c.requireHistory(path), requestparse.RejectConditions(c.r.Header), h.stoppedErr())
 	if err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func (h *handler) planAndRevert(ctx context.Context, c *call) (result plannedRev
 		return result, err
 	}
 	if c.at != nil && c.revision == 0 {
-		return result, invalid("that time is before the first write, so the revert would remove everything at the path; if you want that, revert to revision 0")
+		return result, requestparse.Invalid("that time is before the first write, so the revert would remove everything at the path; if you want that, revert to revision 0")
 	}
 	plan, err := h.node.PlanRevert(ctx, path, c.revision)
 	if err != nil {

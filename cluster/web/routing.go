@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
-	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/openapi"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
@@ -29,7 +29,7 @@ type endpoint struct {
 	// takes lists the accepted URL parameters, in addition to timeout.
 	takes []string
 	// own describes further URL parameters that only this endpoint has. serve parses them.
-	own map[string]parameterDoc
+	own map[string]openapi.ParameterDoc
 	// who is the class of callers allowed. The default is administrators.
 	who audience
 	// tagged reports that a GET has an entity tag, and that serve evaluates the conditional headers.
@@ -47,7 +47,7 @@ type endpoint struct {
 	// A POST that has it is authorized as a GET is: again before its response.
 	reads func(c *call) tree.Path
 	// doc is the route's part of the OpenAPI description.
-	doc operationDoc
+	doc openapi.OperationDoc
 }
 
 // parameters returns the names of all URL parameters that the endpoint accepts.
@@ -103,7 +103,7 @@ func locate(escaped string) (resource, tree.Path, error) {
 		return found, nil, nil
 	}
 	if id, ok := strings.CutPrefix(escaped, api.MembersRoot+"/"); ok {
-		path, err := parsePath("/" + id)
+		path, err := requestparse.Path("/" + id)
 		if err == nil && len(path) != 1 {
 			err = fmt.Errorf("%w: expected /v1/members/ID", errNoResource)
 		}
@@ -113,7 +113,7 @@ func locate(escaped string) (resource, tree.Path, error) {
 	if !ok || keys != "" && keys[0] != '/' {
 		return nil, nil, fmt.Errorf("%w: %.80q", errNoResource, escaped)
 	}
-	path, err := parsePath(keys)
+	path, err := requestparse.Path(keys)
 	return items, path, err
 }
 
@@ -129,35 +129,4 @@ func (r resource) endpoint(w http.ResponseWriter, method string) (endpoint, erro
 		return endpoint{}, fmt.Errorf("%w: %.40q (allowed: %s)", errMethod, method, allowed)
 	}
 	return found, nil
-}
-
-// parsePath parses the part of an escaped URL path after api.StateRoot, which has a slash and a
-// percent-encoded key for each level. "" and "/" denote the root.
-//
-// Keys are literal. The path is not cleaned, because that could redirect a write to another item.
-func parsePath(escaped string) (tree.Path, error) {
-	if escaped == "" || escaped == "/" {
-		return nil, nil
-	}
-	var path tree.Path
-	for segment := range strings.SplitSeq(escaped[1:], "/") {
-		if len(path) == tree.MaxDepth {
-			return nil, fmt.Errorf("%w: URL path has more than %d keys, the maximum depth", cluster.ErrTooLarge, tree.MaxDepth)
-		}
-		if segment == "" {
-			return nil, invalid("URL path segment %d is empty, and an empty key cannot be written in a URL: "+
-				"remove the extra slash, or use /v1/query", len(path)+1)
-		}
-		key, err := url.PathUnescape(segment)
-		if err != nil {
-			return nil, invalid("URL path segment %d: %v", len(path)+1, err)
-		}
-		path = append(path, key)
-	}
-	return path, path.Validate()
-}
-
-// invalid returns an error that matches cluster.ErrInvalid.
-func invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: "+format, append([]any{cluster.ErrInvalid}, args...)...)
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/tree"
 )
 
@@ -16,7 +18,7 @@ func (h *handler) search(ctx context.Context, c *call) error {
 		return err
 	}
 	if c.text == "" {
-		return invalid("parameter text is missing: set it to the text to search for")
+		return requestparse.Invalid("parameter text is missing: set it to the text to search for")
 	}
 	s := searcher{ctx: ctx, text: strings.ToLower(c.text), limit: c.limit, path: slices.Clone(path)}
 	s.work, s.checked = h.cfg.MaxQueryWork, h.cfg.MaxQueryWork
@@ -28,15 +30,15 @@ func (h *handler) search(ctx context.Context, c *call) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
-		j.text(`{"revision":`).number(t.Revision()).text(`,"found":`)
-		writeList(j, s.found, func(found hit) {
+	return respondStreamed(ctx, c.w, func(j *jsonwrite.Writer) {
+		j.Text(`{"revision":`).Number(t.Revision()).Text(`,"found":`)
+		jsonwrite.List(j, s.found, func(found hit) {
 			e := entryOf(found.item.Key(), found.item)
 			e.Path = found.path.String()
 			h.addLifetimes(c, found.path, &e)
-			j.small(e)
+			j.Small(e)
 		})
-		j.text(`,"complete":`).boolean(complete).text("}")
+		j.Text(`,"complete":`).Boolean(complete).Text("}")
 	})
 }
 

@@ -1,17 +1,15 @@
 package web
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"math"
 	"net/http"
 	"slices"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/tree"
 )
 
 func (h *handler) settings(ctx context.Context, c *call) error {
@@ -43,13 +41,13 @@ func (h *handler) setSettings(ctx context.Context, c *call) error {
 	for name := range body {
 		if number, ok := settings[name]; ok {
 			var limit uint64
-			limit, err = body.limit(name)
+			limit, err = body.Limit(name)
 			*number = int(min(limit, math.MaxInt32))
 		} else {
-			s.LeaderZones, err = body.leaderZones(name)
+			s.LeaderZones, err = body.LeaderZones(name)
 		}
 		if err != nil {
-			return inField("body", err)
+			return requestparse.InField("body", err)
 		}
 	}
 	return h.commitSetting(ctx, c, cluster.SetSettings(s))
@@ -81,36 +79,18 @@ func (h *handler) setQuota(ctx context.Context, c *call) error {
 	}
 	var limits cluster.Quota
 	for name, limit := range map[string]*uint64{"items": &limits.Items, "bytes": &limits.Bytes, "children": &limits.Children} {
-		if err == nil && body.has(name) {
-			*limit, err = body.limit(name)
+		if err == nil && body.Has(name) {
+			*limit, err = body.Limit(name)
 		}
 	}
 	if err != nil {
-		return inField("body", err)
+		return requestparse.InField("body", err)
 	}
-	op, err := quotaOp(body, limits)
+	op, err := requestparse.QuotaOp(body, limits)
 	if err != nil {
-		return inField("body", err)
+		return requestparse.InField("body", err)
 	}
 	return h.commitSetting(ctx, c, op)
-}
-
-// quotaOp returns the operation that sets limits for the path or the pattern in body.
-func quotaOp(body fields, limits cluster.Quota) (cluster.Op, error) {
-	switch {
-	case body.has("path") && body.has("pattern"):
-		return cluster.Op{}, fmt.Errorf(`%w: give "path" or "pattern", not both`, cluster.ErrInvalid)
-	case body.has("path"):
-		path, err := body.path("path")
-		return cluster.SetQuota(path, limits), err
-	case !body.has("pattern"):
-		return cluster.Op{}, fmt.Errorf(`%w: "path" is missing; give it or "pattern"`, cluster.ErrInvalid)
-	}
-	pattern, err := body.value("pattern")
-	if err == nil && pattern.Kind() != tree.String {
-		err = fmt.Errorf(`%w: "pattern" must be a string such as "tenants.*"`, cluster.ErrInvalid)
-	}
-	return cluster.SetQuotaPattern(pattern.Str(), limits), err
 }
 
 // commitSetting commits an operation that changes cluster-wide configuration and no item.
@@ -120,22 +100,4 @@ func (h *handler) commitSetting(ctx context.Context, c *call, op cluster.Op) err
 		return err
 	}
 	return respond(c.w, http.StatusOK, api.WriteResult{Revision: result.Revision})
-}
-
-// leaderZones parses the named field as a value of Settings.LeaderZones. An empty string removes the list.
-func (f fields) leaderZones(name string) (string, error) {
-	value, err := f.value(name)
-	if err == nil && value.Kind() != tree.String {
-		err = invalid(`%s %.40s is not a string, such as "west,east"`, name, f[name].text)
-	}
-	return cmp.Or(value.Str(), cluster.NoLeaderZones), err
-}
-
-// limit parses the named field as a positive integer.
-func (f fields) limit(name string) (uint64, error) {
-	value, err := f.value(name)
-	if err == nil && value.Int() < 1 {
-		err = invalid("%s %.40s is not a positive integer", name, f[name].text)
-	}
-	return uint64(value.Int()), err
 }

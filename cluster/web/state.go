@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
@@ -25,16 +27,16 @@ func (h *handler) get(ctx context.Context, c *call) error {
 		return err
 	}
 	ttl := h.ttl(c, c.path)
-	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
-		j.text(`{"revision":`).number(t.Revision()).text(`,"value":`).value(item)
-		j.text(`,"modified":`).number(item.Newest()).text(`,"version":`).number(item.Version())
+	return respondStreamed(ctx, c.w, func(j *jsonwrite.Writer) {
+		j.Text(`{"revision":`).Number(t.Revision()).Text(`,"value":`).Value(item)
+		j.Text(`,"modified":`).Number(item.Newest()).Text(`,"version":`).Number(item.Version())
 		if ttl > 0 {
-			j.text(`,"ttl":`).small(ttl)
+			j.Text(`,"ttl":`).Small(ttl)
 		}
 		if c.children {
-			writeChildren(j.text(`,"children":`), item)
+			writeChildren(j.Text(`,"children":`), item)
 		}
-		j.text("}")
+		j.Text("}")
 	})
 }
 
@@ -81,7 +83,7 @@ func (h *handler) insert(ctx context.Context, c *call) error {
 // update merges the body into the item at the path, which must exist. The body's media type selects
 // the merge rules.
 func (h *handler) update(ctx context.Context, c *call) error {
-	if isMergePatch(c.r) {
+	if requestparse.IsMergePatch(c.r) {
 		return h.mergePatch(ctx, c)
 	}
 	return h.store(ctx, c, http.StatusOK, cluster.Update)
@@ -126,7 +128,7 @@ func (h *handler) write(ctx context.Context, c *call, status int, operation clus
 	}
 	// This is api.WriteResult, at a fraction of the cost of encoding/json.
 	text := append(strconv.AppendUint(append(make([]byte, 0, 40), `{"revision":`...), result.Revision, 10), "}\n"...)
-	writeHeader(c.w, status, jsonType, len(text))
+	writeHeader(c.w, status, jsonwrite.MediaType, len(text))
 	_, _ = c.w.Write(text)
 	return nil
 }
@@ -145,15 +147,16 @@ func (h *handler) writeOptions(ctx context.Context, c *call) (conditions []clust
 
 // writeChildren writes the metadata of all children as an array, in key order. The field
 // "modified" is the newest revision at or below the child, as If-Match expects it.
-func writeChildren(j *jsonWriter, item tree.Item) {
-	j.text("[")
+func writeChildren(j *jsonwrite.Writer, item tree.Item) {
+	j.Text("[")
 	separator := ""
 	for key, child := range item.Children() {
-		j.text(separator).text(`{"key":`).quoted(key).text(`,"created":`).number(child.Created())
-		j.text(`,"modified":`).number(child.Newest()).text(`,"version":`).number(child.Version()).text("}")
-		if separator = ","; j.err != nil {
+		j.Text(separator).Text(`{"key":`).Quoted(key).Text(`,"created":`).Number(child.Created())
+		j.Text(`,"modified":`).Number(child.Newest()).Text(`,"version":`).Number(child.Version()).Text("}")
+		separator = ","
+		if j.Err() != nil {
 			return
 		}
 	}
-	j.text("]")
+	j.Text("]")
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/eventframe"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web/api"
 )
@@ -120,7 +122,7 @@ func (s *stream) end(err error, lastID string) error {
 		return err
 	}
 	if slices.ContainsFunc(permanentErrors, func(known error) bool { return errors.Is(err, known) }) {
-		_ = s.send(context.Background(), frameOf(eventField(api.EventError), problemOf(err))) // the stream ends anyway
+		_ = s.send(context.Background(), eventframe.Of(eventframe.Field(api.EventError), problemOf(err))) // the stream ends anyway
 	} else if errors.Is(err, errAged) {
 		_ = s.send(context.Background(), reconnectSoon(lastID))
 	}
@@ -143,24 +145,24 @@ func (s *stream) keepAlive() error {
 	}
 }
 
-func (s *stream) send(ctx context.Context, frame content) error {
-	small := frameBuffers.Get().(*frameBuffer)
-	err := small.fill(ctx, frame)
-	if errors.Is(err, errTooLong) {
-		small.release()
+func (s *stream) send(ctx context.Context, frame jsonwrite.Content) error {
+	small := jsonwrite.NewFrameBuffer()
+	err := small.Fill(ctx, frame)
+	if errors.Is(err, jsonwrite.ErrTooLong) {
+		small.Release()
 		return s.sendLarge(ctx, frame)
 	}
-	defer small.release()
+	defer small.Release()
 	if err != nil {
 		return err
 	}
 	s.turn <- struct{}{}
 	defer s.turn.release()
-	return s.write(small.text.kept, s.cfg.EventTimeout)
+	return s.write(small.Bytes(), s.cfg.EventTimeout)
 }
 
-// sendLarge sends a frame of more than bufferBytes.
-func (s *stream) sendLarge(ctx context.Context, frame content) error {
+// sendLarge sends a frame of more than BufferBytes.
+func (s *stream) sendLarge(ctx context.Context, frame jsonwrite.Content) error {
 	job := account.JobOf(ctx)
 	if err := job.Reserve(ctx, account.Queries, streamingBytes); err != nil {
 		return err
@@ -173,8 +175,8 @@ func (s *stream) sendLarge(ctx context.Context, frame content) error {
 		return err
 	}
 	defer pieces.pause()
-	out := bufio.NewWriterSize(pieces, bufferBytes)
-	if err := frame.writeTo(out); err != nil {
+	out := bufio.NewWriterSize(pieces, jsonwrite.BufferBytes)
+	if err := frame.Stream(out); err != nil {
 		return err
 	}
 	return out.Flush()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/httpapi/intake"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 )
 
 // errAged ends a stream that has reached Config.MaxStreamAge.
@@ -14,12 +15,12 @@ var errAged = errors.New("the stream has reached its maximum age")
 // reconnectSoon returns the last block of an aged stream. It makes an EventSource reconnect after 100 ms, and tells other
 // clients that the node has not failed. The first event of the next stream restores the usual time; see withRetry.
 // id, unless it is empty, replaces the ID of the last event.
-func reconnectSoon(id string) content {
-	return func(j *jsonWriter) {
+func reconnectSoon(id string) jsonwrite.Content {
+	return func(j *jsonwrite.Writer) {
 		if id != "" {
-			j.text("id: ").text(id).text("\n")
+			j.Text("id: ").Text(id).Text("\n")
 		}
-		j.text("retry: 100\n\n")
+		j.Text("retry: 100\n\n")
 	}
 }
 

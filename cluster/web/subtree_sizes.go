@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/cluster/internal/resources/sizes"
 	"example.com/gstate/cluster/web/api"
@@ -33,8 +34,8 @@ func (h *handler) sizes(ctx context.Context, c *call) error {
 	if err := root.expand(ctx, len(path)+depth, c.limit); err != nil {
 		return err
 	}
-	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
-		root.write(j.text(`{"revision":`).number(t.Revision()).text(","))
+	return respondStreamed(ctx, c.w, func(j *jsonwrite.Writer) {
+		root.write(j.Text(`{"revision":`).Number(t.Revision()).Text(","))
 	})
 }
 
@@ -62,17 +63,17 @@ func (r *ranked) expand(ctx context.Context, maxKeys, limit int) error {
 }
 
 // write writes r as an api.Subtree, without the opening brace.
-func (r *ranked) write(j *jsonWriter) {
+func (r *ranked) write(j *jsonwrite.Writer) {
 	s := subtreeOf(r.Subtree)
-	j.text(`"path":`).small(s.Path).text(`,"key":`).small(s.Key)
-	j.text(`,"memory":`).number(uint64(s.Memory)).text(`,"items":`).number(uint64(s.Items))
+	j.Text(`"path":`).Small(s.Path).Text(`,"key":`).Small(s.Key)
+	j.Text(`,"memory":`).Number(uint64(s.Memory)).Text(`,"items":`).Number(uint64(s.Items))
 	if len(r.children) > 0 {
-		writeList(j.text(`,"children":`), r.children, func(child *ranked) { child.write(j.text("{")) })
+		jsonwrite.List(j.Text(`,"children":`), r.children, func(child *ranked) { child.write(j.Text("{")) })
 	}
 	if r.omitted > 0 {
-		j.text(`,"omitted":`).number(uint64(r.omitted))
+		j.Text(`,"omitted":`).Number(uint64(r.omitted))
 	}
-	j.text("}")
+	j.Text("}")
 }
 
 func subtreeOf(s sizes.Subtree) api.Subtree {

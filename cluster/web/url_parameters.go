@@ -1,15 +1,14 @@
 package web
 
 import (
-	"errors"
 	"math"
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/internal/errtext"
 	"example.com/gstate/tree"
@@ -67,11 +66,11 @@ type options struct {
 	// requireLeader ends a watch when the node has no leader.
 	requireLeader bool
 	// delta requests a JSON Patch between results. changes requests the changed parts of the tree, and
-	// onlyChanges requests them without the results.
+	// OnlyChanges requests them without the results.
 	delta, changes, onlyChanges bool
-	// onlyChildren requests the changed children of the result, whole, instead of the results.
+	// OnlyChildren requests the changed children of the result, whole, instead of the results.
 	onlyChildren bool
-	// onlyRevisions omits both results and changes. pace is the minimum interval between events.
+	// OnlyRevisions omits both results and changes. pace is the minimum interval between events.
 	onlyRevisions bool
 	pace          time.Duration
 	// progress is the interval of progress reports for an idle watch or a restore. 0 disables them.
@@ -115,55 +114,55 @@ func (o *options) set(name, text string) (err error) {
 	case "at":
 		o.at, o.exact = new(time.Time), true
 		if *o.at, err = api.ParseTime(text, time.Now()); err != nil {
-			return invalid("at %.40q: %v", text, err)
+			return requestparse.Invalid("at %.40q: %v", text, err)
 		}
 	case "read":
 		o.linearizable, o.local = text == "linearizable", text == "local"
 		if !o.linearizable && !o.local {
-			return invalid("read %.40q is neither local nor linearizable", text)
+			return requestparse.Invalid("read %.40q is neither local nor linearizable", text)
 		}
 	case "temporary":
 		o.temporary = api.TemporaryChoice(text)
 		if o.temporary != api.SkipTemporary && o.temporary != api.KeepTemporary {
-			return invalid("temporary %.40q is neither skip nor keep", text)
+			return requestparse.Invalid("temporary %.40q is neither skip nor keep", text)
 		}
 	case "rev", "revision":
 		o.exact = o.exact || name == "rev"
-		o.revision, err = parseRevision(label, text)
+		o.revision, err = requestparse.Revision(label, text)
 	case "before":
-		o.before, err = parseRevision(label, text)
+		o.before, err = requestparse.Revision(label, text)
 	case "since":
 		o.since, o.sinceIdentity, err = parseEventID(label, text)
 	case "if-unmodified":
-		o.unmodified, err = pointerTo(parseRevision(label, text))
+		o.unmodified, err = pointerTo(requestparse.Revision(label, text))
 	case api.RetryParameter:
-		o.retrySince, err = pointerTo(parseRevision(label, text))
+		o.retrySince, err = pointerTo(requestparse.Revision(label, text))
 	case api.FirstParameter:
-		o.firstSince, err = pointerTo(parseRevision(label, text))
+		o.firstSince, err = pointerTo(requestparse.Revision(label, text))
 	case "if-held":
-		o.held, err = pointerTo(parseHeld(text))
+		o.held, err = pointerTo(requestparse.Held(text))
 	case "path":
 		o.path, err = pointerTo(tree.ParsePath(text))
-		return inField(label, err)
+		return requestparse.InField(label, err)
 	case "while":
 		o.owner, err = pointerTo(tree.ParsePath(text))
-		return inField(label, err)
+		return requestparse.InField(label, err)
 	case "ttl":
-		o.ttl, err = parseTTL(name, text)
+		o.ttl, err = requestparse.TTL(name, text)
 	case "ephemeral":
-		o.ephemeral, err = parseTTL(name, text)
+		o.ephemeral, err = requestparse.TTL(name, text)
 	case "offset":
-		o.offset, err = parseInt(name, text, math.MaxInt64)
+		o.offset, err = requestparse.Int(name, text, math.MaxInt64)
 	case "limit":
-		o.limit, err = parseInt(name, text, MaxListed)
+		o.limit, err = requestparse.Int(name, text, MaxListed)
 	case "depth":
-		o.depth, err = parseInt(name, text, tree.MaxDepth)
+		o.depth, err = requestparse.Int(name, text, tree.MaxDepth)
 	case "from":
 		o.from = new(text)
 	case "kind":
 		o.kind = text
 	case "after":
-		o.after, err = parseRecipeCursor(text)
+		o.after, err = requestparse.RecipeCursor(text)
 	case "text":
 		o.text = text
 	case "query":
@@ -178,15 +177,15 @@ func (o *options) setDuration(name, text string) (err error) {
 	switch name {
 	case "timeout":
 		if o.timeout, err = api.ParseDuration(text); err != nil || o.timeout <= 0 || o.timeout > MaxTimeout {
-			return invalid("timeout %.40q is not a duration above 0 and up to %v, such as 2s", text, MaxTimeout)
+			return requestparse.Invalid("timeout %.40q is not a duration above 0 and up to %v, such as 2s", text, MaxTimeout)
 		}
 	case "progress":
 		if o.progress, err = api.ParseDuration(text); err != nil || o.progress < MinProgress {
-			return invalid("progress %.40q is not a duration of at least %v, such as 10s", text, MinProgress)
+			return requestparse.Invalid("progress %.40q is not a duration of at least %v, such as 10s", text, MinProgress)
 		}
 	case "pace":
 		if o.pace, err = api.ParseDuration(text); err != nil || o.pace < 0 || o.pace > MaxTimeout {
-			return invalid("pace %.40q is not a duration up to %v, such as 250ms", text, MaxTimeout)
+			return requestparse.Invalid("pace %.40q is not a duration up to %v, such as 250ms", text, MaxTimeout)
 		}
 	}
 	return nil
@@ -195,7 +194,7 @@ func (o *options) setDuration(name, text string) (err error) {
 func (o *options) setBool(name, text string) error {
 	switch on, err := strconv.ParseBool(text); {
 	case err != nil:
-		return invalid("%s %.40q is neither true nor false", name, text)
+		return requestparse.Invalid("%s %.40q is neither true nor false", name, text)
 	case name == "merge":
 		o.merge = &on
 	default:
@@ -221,10 +220,10 @@ func (o *options) parse(values url.Values, e endpoint) error {
 	for _, name := range names {
 		_, own := e.own[name]
 		if !own && name != "timeout" && !slices.Contains(e.takes, name) {
-			return invalid("%s", errtext.UnknownParameter(name, e.parameters()))
+			return requestparse.Invalid("%s", errtext.UnknownParameter(name, e.parameters()))
 		}
 		if n := len(values[name]); n > 1 {
-			return invalid("parameter %s is given %d times", name, n)
+			return requestparse.Invalid("parameter %s is given %d times", name, n)
 		}
 		if own {
 			continue
@@ -235,17 +234,17 @@ func (o *options) parse(values url.Values, e endpoint) error {
 	}
 	switch {
 	case o.at != nil && (values.Has("rev") || values.Has("revision")):
-		return invalid("parameter at conflicts with rev and revision")
+		return requestparse.Invalid("parameter at conflicts with rev and revision")
 	case o.exact && values.Has("revision"):
-		return invalid("parameter rev (exactly this revision) conflicts with revision (at least this revision)")
+		return requestparse.Invalid("parameter rev (exactly this revision) conflicts with revision (at least this revision)")
 	case o.onlyChanges && values.Has("changes") && !o.changes:
-		return invalid("parameter changes=false conflicts with only-changes=true")
+		return requestparse.Invalid("parameter changes=false conflicts with only-changes=true")
 	case o.onlyChildren && (o.delta || o.changes || o.onlyChanges || o.onlyRevisions):
-		return invalid("parameter only-children=true conflicts with delta, changes, only-changes and only-revisions")
+		return requestparse.Invalid("parameter only-children=true conflicts with delta, changes, only-changes and only-revisions")
 	case o.replace && o.merge != nil && *o.merge:
-		return invalid("parameter merge=true conflicts with replace=true")
+		return requestparse.Invalid("parameter merge=true conflicts with replace=true")
 	case o.endWhenSlow && values.Has("every") && !o.every:
-		return invalid("parameter every=false conflicts with end-when-slow=true")
+		return requestparse.Invalid("parameter every=false conflicts with end-when-slow=true")
 	}
 	return nil
 }
@@ -266,21 +265,9 @@ func (o *options) lifetimeOps(path tree.Path) ([]cluster.Op, error) {
 		ops = append(ops, cluster.DeleteWhenEmpty(path[:len(path)-1]))
 	}
 	if len(path) == 0 && len(ops) > 0 {
-		return nil, invalid("the root cannot expire: parameters %q need the path of an item", lifetimeParameters)
+		return nil, requestparse.Invalid("the root cannot expire: parameters %q need the path of an item", lifetimeParameters)
 	}
 	return ops, nil
-}
-
-// parseTTL parses a lease TTL. name identifies the input in the error.
-func parseTTL(name, text string) (time.Duration, error) {
-	ttl, err := api.ParseDuration(text)
-	if errors.Is(err, api.ErrNoUnit) {
-		return 0, invalid("%s %q: %v", name, text, err)
-	}
-	if err != nil || ttl <= 0 {
-		return 0, invalid("%s %.40q is not a duration above 0, such as 30s", name, text)
-	}
-	return ttl, nil
 }
 
 // pathOrRoot returns the path parameter, whose default is the root.
@@ -289,37 +276,4 @@ func (o *options) pathOrRoot() tree.Path {
 		return nil
 	}
 	return *o.path
-}
-
-// parseInt parses an integer parameter in the range [0, most]. A 32-bit node accepts the same range,
-// and saturates the value.
-func parseInt(name, text string, most int64) (int, error) {
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < 0 || n > most {
-		return 0, invalid("%s %.40q is not an integer from 0 to %d", name, text, most)
-	}
-	return int(min(n, math.MaxInt)), nil
-}
-
-// parseHeld parses PATH:TOKEN. It splits at the last colon, because a key may contain colons.
-func parseHeld(text string) (cluster.Condition, error) {
-	pathText, tokenText, found := strings.CutLast(text, ":")
-	if !found {
-		return cluster.Condition{}, invalid("if-held %.40q is not of the form PATH:TOKEN, such as locks.a:17", text)
-	}
-	path, err := tree.ParsePath(pathText)
-	if err != nil {
-		return cluster.Condition{}, inField("parameter if-held", err)
-	}
-	token, err := parseRevision("token of if-held", tokenText)
-	return cluster.Held(path, token), err
-}
-
-// parseRevision parses a revision. name identifies the input in the error.
-func parseRevision(name, text string) (uint64, error) {
-	revision, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		return 0, invalid("%s %.40q is not a revision (a non-negative integer)", name, text)
-	}
-	return revision, nil
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
+	"example.com/gstate/cluster/internal/httpapi/requestparse"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/tree"
@@ -19,7 +21,7 @@ var errWatches = errors.New("busy: too many watches are open")
 
 func (h *handler) watch(ctx context.Context, c *call) error {
 	// The stream holds the parsed query until it ends.
-	parsed := parsedMemory(c.options.query) + parsedMemory([]byte(c.text))
+	parsed := requestparse.QueryMemory(c.options.query) + requestparse.QueryMemory([]byte(c.text))
 	if err := c.memory.Retain(c.memory.Held(account.Watches) + parsed); err != nil {
 		return c.selected.conceal(err)
 	}
@@ -100,11 +102,11 @@ func (c *call) watched() ([]tree.Query, error) {
 func (c *call) queryInURL() (tree.Query, error) {
 	switch {
 	case c.text == "":
-		return newQuery(span{text: c.options.query, body: c.options.query}, c.options.path)
+		return requestparse.Query(requestparse.Span{Text: c.options.query, Body: c.options.query}, c.options.path)
 	case c.options.query != nil || c.options.path != nil:
-		return tree.Query{}, invalid("parameter text cannot be combined with query or path")
+		return tree.Query{}, requestparse.Invalid("parameter text cannot be combined with query or path")
 	}
-	if err := checkQueryTokens(countTokens([]byte(c.text))); err != nil {
+	if err := requestparse.CheckQueryTokens(requestparse.CountTokens([]byte(c.text))); err != nil {
 		return tree.Query{}, err
 	}
 	return tree.ParseQueryText(c.text)
@@ -119,7 +121,7 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (re
 	if err = cmp.Or(err, c.require(Read, query.Path())); err != nil {
 		return release, err
 	}
-	// With onlyRevisions the query has no shape, and events carry no data. A query with a bound on
+	// With OnlyRevisions the query has no shape, and events carry no data. A query with a bound on
 	// its work reads only its own path, and a page of it need not sort all children to prove that.
 	bounded := func() bool { return query.MaxWork(t) <= min(h.cfg.MaxQueryWork, math.MaxInt-1) }
 	if c.onlyRevisions || bounded() {
@@ -147,7 +149,7 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (re
 // frame returns the frame that encode returns with its memory. The size of an event's differences is known only
 // once they are computed. If they are large, frame drops them, waits for their memory and calls encode again.
 // large reports that encode compares large results.
-func (h *handler) frame(ctx context.Context, c *call, large bool, encode func() (content, int64)) (content, error) {
+func (h *handler) frame(ctx context.Context, c *call, large bool, encode func() (jsonwrite.Content, int64)) (jsonwrite.Content, error) {
 	frame, held, err := h.encode(ctx, large, encode)
 	if err != nil || held <= account.SmallJob {
 		return frame, err
@@ -162,7 +164,7 @@ func (h *handler) frame(ctx context.Context, c *call, large bool, encode func() 
 
 // encode calls encode. Comparing two large results can take much time and memory, so it waits for
 // a token first, and fails if ctx ends meanwhile.
-func (h *handler) encode(ctx context.Context, large bool, encode func() (content, int64)) (_ content, held int64, _ error) {
+func (h *handler) encode(ctx context.Context, large bool, encode func() (jsonwrite.Content, int64)) (_ jsonwrite.Content, held int64, _ error) {
 	if large {
 		if err := h.framing.acquire(ctx); err != nil {
 			return nil, 0, err
@@ -171,19 +173,6 @@ func (h *handler) encode(ctx context.Context, large bool, encode func() (content
 	}
 	frame, held := encode()
 	return frame, held, nil
-}
-
-// isLarge reports whether the result of an event, or the previous one, is larger than a buffer.
-func isLarge(e cluster.Event) bool {
-	now, previous := e.Results()
-	if now == nil { // see resultOf
-		return !fits(e.Value, bufferBytes)
-	}
-	large := func(r *tree.Result) bool {
-		structure, value := r.Memory()
-		return structure+value > bufferBytes
-	}
-	return large(now) || previous != nil && large(previous)
 }
 
 // MinProgress is the shortest interval that a watch or a restore accepts in its

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/eventframe"
 	"example.com/gstate/cluster/internal/httpapi/intake"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/tree"
@@ -41,7 +43,7 @@ type follower struct {
 	age          *streamAge
 	access       *watchAccess
 	out          *stream
-	withPosition func(content, cluster.Position) content
+	withPosition func(jsonwrite.Content, cluster.Position) jsonwrite.Content
 	milestones   *nodehook.Milestones
 	// monitor is nil unless the stream is a feed's.
 	monitor *feedMonitor
@@ -162,14 +164,14 @@ func (f *follower) watchOptions() []cluster.WatchOption {
 // watchOne sends the events of the only query, until the watch fails, ctx ends or the stream has aged.
 func (f *follower) watchOne(ctx context.Context) error {
 	c, query, options := f.c, f.queries[0], f.watchOptions()
-	encoder := &eventEncoder{
-		resumed: f.from.since != nil, path: query.Path(), deltas: c.options.delta, changes: c.options.changes,
-		onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions, onlyChildren: c.options.onlyChildren,
+	encoder := &eventframe.Encoder{
+		Resumed: f.from.since != nil, Path: query.Path(), Deltas: c.options.delta, Changes: c.options.changes,
+		OnlyChanges: c.options.onlyChanges, OnlyRevisions: c.options.onlyRevisions, OnlyChildren: c.options.onlyChildren,
 	}
 	if c.selected != nil {
-		encoder.view = newFeedView(query, c.pathOrRoot())
+		encoder.View = eventframe.NewView(query, c.pathOrRoot())
 	}
-	if !encoder.view.needsValues() { // results are streamed from the tree
+	if !encoder.View.NeedsValues() { // results are streamed from the tree
 		options = append(options, cluster.OnlyChanges())
 	}
 	c.memory.Idle()
@@ -185,25 +187,25 @@ func (f *follower) watchOne(ctx context.Context) error {
 	return nil
 }
 
-func (f *follower) sendOne(encoder *eventEncoder, event cluster.Event) error {
+func (f *follower) sendOne(encoder *eventframe.Encoder, event cluster.Event) error {
 	event, err := f.begin(event)
 	if err != nil {
 		return err
 	}
-	event, visible := encoder.view.show(event, encoder.value)
+	event, visible := encoder.View.Show(event, encoder.Value)
 	if !visible {
 		return nil
 	}
-	result := func(j *jsonWriter) { j.boolean(event.Exists).value(resultOf(event)) }
+	result := func(j *jsonwrite.Writer) { j.Boolean(event.Exists).Value(eventframe.ResultOf(event)) }
 	if f.clientHas(result) {
-		encoder.assume(event)
+		encoder.Assume(event)
 		err = f.sendUnchanged(event)
 	} else {
 		before := *encoder
-		err = f.send(event, encoder.compares(event) && isLarge(event), func() (content, int64) {
+		err = f.send(event, encoder.Compares(event) && eventframe.IsLarge(event), func() (jsonwrite.Content, int64) {
 			*encoder = before
-			frame := encoder.frame(event)
-			return frame, encoder.held
+			frame := encoder.Frame(event)
+			return frame, encoder.Held
 		})
 	}
 	if err != nil {
@@ -214,10 +216,10 @@ func (f *follower) sendOne(encoder *eventEncoder, event cluster.Event) error {
 
 // watchViews is like watchOne for the views of a feed.
 func (f *follower) watchViews(ctx context.Context) error {
-	encoder := newViewsEncoder(f.c.selected, f.c.delta)
+	encoder := eventframe.NewViewsEncoder(f.c.selected.names, f.c.selected.queries, f.c.delta)
 	f.c.memory.Idle()
 	var failed error
-	err := nodehook.Open(f.h.node.Internals()).WatchAll(ctx, f.queries, encoder.needsValues(), func(head cluster.Event, events []cluster.Event) bool {
+	err := nodehook.Open(f.h.node.Internals()).WatchAll(ctx, f.queries, encoder.NeedsValues(), func(head cluster.Event, events []cluster.Event) bool {
 		failed = f.sendViews(encoder, head, events)
 		if failed == nil {
 			clear(events) // they would keep their trees during the pace
@@ -228,20 +230,20 @@ func (f *follower) watchViews(ctx context.Context) error {
 	return cmp.Or(failed, err)
 }
 
-func (f *follower) sendViews(encoder *viewsEncoder, head cluster.Event, events []cluster.Event) error {
+func (f *follower) sendViews(encoder *eventframe.ViewsEncoder, head cluster.Event, events []cluster.Event) error {
 	head, err := f.begin(head)
 	for i := 0; i < len(events) && err == nil; i++ {
 		events[i], err = f.c.selected.restrict(events[i])
 	}
-	if err != nil || !encoder.show(head, events) {
+	if err != nil || !encoder.Show(head, events) {
 		return err
 	}
-	defer encoder.sent(events)
-	result := encoder.whole(events)
+	defer encoder.Sent(events)
+	result := encoder.Whole(events)
 	if f.clientHas(result) {
 		err = f.sendUnchanged(head)
 	} else {
-		err = f.send(head, encoder.comparesLarge(head, events), func() (content, int64) { return encoder.frame(head, events) })
+		err = f.send(head, encoder.ComparesLarge(head, events), func() (jsonwrite.Content, int64) { return encoder.Frame(head, events) })
 	}
 	if err != nil || len(events) < len(f.queries) { // an aged stream gets another event, with the results
 		return err
@@ -250,7 +252,7 @@ func (f *follower) sendViews(encoder *viewsEncoder, head cluster.Event, events [
 }
 
 // endIfAged returns errAged if event, which has been sent, is the last of the stream. result writes what the client now has.
-func (f *follower) endIfAged(event cluster.Event, result content) error {
+func (f *follower) endIfAged(event cluster.Event, result jsonwrite.Content) error {
 	if !f.age.hasPassed() {
 		return nil
 	}
@@ -275,7 +277,7 @@ func (f *follower) begin(event cluster.Event) (cluster.Event, error) {
 }
 
 // send sends the frame of event, and opens the stream first if necessary. The other arguments are those of handler.frame.
-func (f *follower) send(event cluster.Event, large bool, encode func() (content, int64)) error {
+func (f *follower) send(event cluster.Event, large bool, encode func() (jsonwrite.Content, int64)) error {
 	h, c, first := f.h, f.c, !f.out.opened
 	if first {
 		f.open(event.Revision)

@@ -1,4 +1,4 @@
-package web
+package eventframe
 
 import (
 	"strconv"
@@ -18,9 +18,9 @@ type step struct {
 	Value *tree.Value
 }
 
-// patch returns the JSON Patch that transforms before into now, which is empty if they are equal. The
+// Patch returns the JSON Patch that transforms before into now, which is empty if they are equal. The
 // result is deterministic.
-func patch(before, now tree.Value) []step {
+func Patch(before, now tree.Value) []step {
 	p := patcher{steps: []step{}}
 	p.value(make([]byte, 0, 128), before, now)
 	return p.steps

@@ -1,4 +1,4 @@
-package web
+package eventframe
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	jsonpatch "github.com/evanphx/json-patch/v5"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -30,7 +31,7 @@ func parsed(t testing.TB, text string) tree.Value {
 func patchText(t testing.TB, before, now tree.Value) string {
 	t.Helper()
 	var text bytes.Buffer
-	if err := content(func(j *jsonWriter) { writeSteps(j, patch(before, now)) }).writeTo(&text); err != nil {
+	if err := jsonwrite.Content(func(j *jsonwrite.Writer) { WriteSteps(j, Patch(before, now)) }).Stream(&text); err != nil {
 		t.Fatal(err)
 	}
 	return strings.TrimSpace(text.String())
@@ -116,7 +117,7 @@ func TestOneChangeOfALongArrayIsOneStep(t *testing.T) {
 		for what, pair := range map[string][2]tree.Value{
 			"removed": {long, without}, "inserted": {without, long}, "changed": {long, tree.ArrayValue(changed...)},
 		} {
-			if steps := patch(pair[0], pair[1]); len(steps) != 1 {
+			if steps := Patch(pair[0], pair[1]); len(steps) != 1 {
 				t.Fatalf("element %d %s: %d steps", i, what, len(steps))
 			}
 		}
@@ -144,7 +145,7 @@ func TestADeltaHasAllElseOfAnEvent(t *testing.T) {
 	event.Reasons = event.Reasons.With(cluster.ReasonLease)
 	changes := []tree.Delta{{Path: tree.Path{"b"}, Old: parsed(t, "1"), Was: true}}
 	var text bytes.Buffer
-	if err := eventFrame(event, shorter(patch(before, now), now), changes).writeTo(&text); err != nil {
+	if err := Event(event, shorter(Patch(before, now), now), changes).Stream(&text); err != nil {
 		t.Fatal(err)
 	}
 	const want = "id: 9\ndata: " + `{"revision":9,"patch":[{"op":"remove","path":"/b"}],"exists":true,"reasons":["lease"],` +
@@ -157,7 +158,7 @@ func TestADeltaHasAllElseOfAnEvent(t *testing.T) {
 func TestFitsComparesTheLengthOfTheJSON(t *testing.T) {
 	for seed := range uint64(1000) {
 		v := valuesOf(seed).container(4)
-		if length := len(v.String()); !fits(v, length) || fits(v, length-1) {
+		if length := len(v.String()); !jsonwrite.Fits(v, length) || jsonwrite.Fits(v, length-1) {
 			t.Fatalf("%v does not have %d bytes", v, length)
 		}
 	}
@@ -279,8 +280,8 @@ func BenchmarkEvent(b *testing.B) {
 			var text bytes.Buffer
 			for b.Loop() {
 				text.Reset()
-				encoder := eventEncoder{deltas: asDeltas, existed: true, value: other}
-				if err := encoder.frame(cluster.Event{Revision: 7, Value: one, Exists: true}).writeTo(&text); err != nil {
+				encoder := Encoder{Deltas: asDeltas, existed: true, Value: other}
+				if err := encoder.Frame(cluster.Event{Revision: 7, Value: one, Exists: true}).Stream(&text); err != nil {
 					b.Fatal(err)
 				}
 				one, other = other, one

@@ -1,4 +1,4 @@
-package web
+package openapi
 
 import (
 	_ "embed"
@@ -6,13 +6,13 @@ import (
 )
 
 // commentsJSON maps "Type" and "Type.field" to the comments of package api, in the terms of JSON.
-// TestDescriptionHasTheCommentsOfTheWireTypes generates it, so that no program needs a Go parser.
+// TestDescriptionHasTheCommentsOfTheWireTypes in package web generates it, so that no program needs a Go parser.
 //
-//go:embed openapi_comments.json
+//go:embed comments.json
 var commentsJSON []byte
 
-// addComments describes the wire types in s and their fields.
-func (s schemas) addComments() {
+// AddComments describes the wire types in s and their fields.
+func (s Schemas) AddComments() {
 	var comments map[string]string
 	_ = json.Unmarshal(commentsJSON, &comments) // the test has checked the file
 	for name, object := range s {

@@ -1,16 +1,17 @@
-package web
+package eventframe
 
 import (
 	"strconv"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/tree"
 )
 
-// feedView makes the events of a feed depend only on the values of its query's results. The differences that
+// View makes the events of a feed depend only on the values of its query's results. The differences that
 // package tree computes also describe the items behind a result: the query's path, and the keys and the identity of
-// the records in a list. A nil feedView belongs to a watch of the API. A feedView is immutable.
-type feedView struct {
+// the records in a list. A nil View belongs to a watch of the API. A View is immutable.
+type View struct {
 	// base is the request's parameter "path". Events address the result as if it were stored there.
 	base tree.Path
 	// depth is the length of the query's path.
@@ -20,41 +21,41 @@ type feedView struct {
 	collections *collections
 }
 
-func newFeedView(query tree.Query, base tree.Path) *feedView {
+func NewView(query tree.Query, base tree.Path) *View {
 	shape := shapeOf(query)
-	return &feedView{base: base, depth: len(query.Path()), stored: shape == nil, collections: collectionsOf(shape, true)}
+	return &View{base: base, depth: len(query.Path()), stored: shape == nil, collections: collectionsOf(shape, true)}
 }
 
-// needsValues reports whether the view works on Event.Value, because it changes more than the top of a result.
-func (v *feedView) needsValues() bool { return v != nil && v.collections.nested() }
+// NeedsValues reports whether the view works on Event.Value, because it changes more than the top of a result.
+func (v *View) NeedsValues() bool { return v != nil && v.collections.nested() }
 
-// show returns e with its missing collections as empty ones, and whether the caller can see a change in it. before
+// Show returns e with its missing collections as empty ones, and whether the caller can see a change in it. before
 // is the Value of the previous event that show has returned.
-func (v *feedView) show(e cluster.Event, before tree.Value) (_ cluster.Event, visible bool) {
+func (v *View) Show(e cluster.Event, before tree.Value) (_ cluster.Event, visible bool) {
 	if v == nil || v.collections == nil {
 		return e, true
 	}
 	if !e.Exists && v.collections.hidesAbsence() {
 		e.Exists, e.Value = true, v.collections.empty
-	} else if v.needsValues() {
+	} else if v.NeedsValues() {
 		e.Value = v.collections.fill(e.Value)
 	}
 	now, previous := e.Results()
 	switch {
 	case e.Progress || e.Reset || previous == nil:
 		return e, true
-	case v.needsValues():
+	case v.NeedsValues():
 		return e, !e.Value.Equal(before) || !v.collections.hidesAbsence() && now.Exists() != previous.Exists()
 	}
 	return e, now.Exists() == previous.Exists() || !v.isEmpty(now) || !v.isEmpty(previous)
 }
 
 // isEmpty reports whether r is missing, or equal to the empty collection. It builds no large value.
-func (v *feedView) isEmpty(r *tree.Result) bool {
+func (v *View) isEmpty(r *tree.Result) bool {
 	if !r.Exists() {
 		return true
 	}
-	if !fits(r, len("{}")) {
+	if !jsonwrite.Fits(r, len("{}")) {
 		return false
 	}
 	value, _ := r.Value()
@@ -62,7 +63,7 @@ func (v *feedView) isEmpty(r *tree.Result) bool {
 }
 
 // changes is like Event.Changes. before is the Value of the previous event.
-func (v *feedView) changes(e cluster.Event, before tree.Value) []tree.Delta {
+func (v *View) changes(e cluster.Event, before tree.Value) []tree.Delta {
 	if v == nil {
 		return e.Changes()
 	}
@@ -80,12 +81,12 @@ func (v *feedView) changes(e cluster.Event, before tree.Value) []tree.Delta {
 }
 
 // steps is like stepsTo.
-func (v *feedView) steps(e cluster.Event, before tree.Value) []step {
+func (v *View) steps(e cluster.Event, before tree.Value) []step {
 	now, previous := e.Results()
 	if v == nil || v.stored || previous == nil {
 		return stepsTo(e, before)
 	}
-	if !v.needsValues() {
+	if !v.NeedsValues() {
 		rows, aligned := now.ListSplices(previous)
 		if aligned {
 			return splicePatch(rows)
@@ -103,20 +104,20 @@ func (v *feedView) steps(e cluster.Event, before tree.Value) []step {
 }
 
 // children returns the field "children" of an event, and the memory that it holds. path is that of the query.
-func (v *feedView) children(e cluster.Event, before tree.Value, path tree.Path) (_ content, held int64) {
+func (v *View) children(e cluster.Event, before tree.Value, path tree.Path) (_ jsonwrite.Content, held int64) {
 	children := childChangesOf(e, path)
 	if v != nil {
 		children.parent, children.byKey = v.base, true
 	}
-	if !v.needsValues() {
+	if !v.NeedsValues() {
 		return children.write, children.memory()
 	}
 	if e.Reset {
 		before = tree.Value{}
 	}
 	changed := changedChildren(before, e.Value)
-	return func(j *jsonWriter) {
-		writeList(j.text(`,"children":`), changed, func(d tree.Delta) {
+	return func(j *jsonwrite.Writer) {
+		jsonwrite.List(j.Text(`,"children":`), changed, func(d tree.Delta) {
 			children.writeChild(j, d.Path[0], v.base.Child(d.Path...), d.New, d.Is)
 		})
 	}, changesMemory(changed, nil)
@@ -125,13 +126,13 @@ func (v *feedView) children(e cluster.Event, before tree.Value, path tree.Path) 
 // differences returns one Delta for each child of the result that has changed, or a single one if the result has
 // appeared, vanished, changed its kind or is a leaf. The paths are relative to the result. isList reports that they are
 // the positions of a list.
-func (v *feedView) differences(e cluster.Event, before tree.Value) (_ []tree.Delta, isList bool) {
+func (v *View) differences(e cluster.Event, before tree.Value) (_ []tree.Delta, isList bool) {
 	now, previous := e.Results()
 	if previous == nil {
 		return nil, false
 	}
 	whole := tree.Delta{Old: before, New: e.Value, Was: previous.Exists() || v.collections.hidesAbsence(), Is: e.Exists}
-	if !v.needsValues() {
+	if !v.NeedsValues() {
 		splices := now.Splices(previous)
 		if len(splices) != 1 || len(splices[0].Path) > 0 || splices[0].Elements { // both are lists, or both are objects
 			return childDeltas(previous, now), v.collections != nil && v.collections.empty.Kind() == tree.Array

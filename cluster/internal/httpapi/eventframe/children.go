@@ -1,10 +1,11 @@
-package web
+package eventframe
 
 import (
 	"io"
 	"strings"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
 	"example.com/gstate/tree"
 )
 
@@ -38,11 +39,11 @@ func (c childChanges) stored() bool {
 }
 
 // write writes the field, as a list of api.ChildChange.
-func (c childChanges) write(j *jsonWriter) {
-	j.text(`,"children":[`)
+func (c childChanges) write(j *jsonwrite.Writer) {
+	j.Text(`,"children":[`)
 	separator, stored := "", c.stored()
 	for child := range tree.DiffChildren(c.previous, c.current) {
-		j.text(separator)
+		j.Text(separator)
 		if stored {
 			_, item := child.Items()
 			c.writeChild(j, child.Key, c.parent.Child(child.Key), item, item != tree.Item{})
@@ -53,19 +54,20 @@ func (c childChanges) write(j *jsonWriter) {
 			}
 			c.writeChild(j, child.Key, delta.Path, delta.New, delta.Is)
 		}
-		if separator = ","; j.err != nil {
+		separator = ","
+		if j.Err() != nil {
 			return
 		}
 	}
-	j.text("]")
+	j.Text("]")
 }
 
-func (c childChanges) writeChild(j *jsonWriter, key string, path tree.Path, value io.WriterTo, exists bool) {
-	j.text(`{"key":`).quoted(key).text(`,"path":`).quoted(itemParameter(path))
+func (c childChanges) writeChild(j *jsonwrite.Writer, key string, path tree.Path, value io.WriterTo, exists bool) {
+	j.Text(`{"key":`).Quoted(key).Text(`,"path":`).Quoted(itemParameter(path))
 	if exists {
-		j.text(`,"revision":`).number(c.revision).text(`,"value":`).value(value).text("}")
+		j.Text(`,"revision":`).Number(c.revision).Text(`,"value":`).Value(value).Text("}")
 	} else {
-		j.text(`,"deleted":true}`)
+		j.Text(`,"deleted":true}`)
 	}
 }
 
@@ -107,7 +109,7 @@ func (c childChanges) memory() (bytes int64) {
 		was, is := child.Items()
 		bytes, largest = bytes+changeMemory, max(largest, was.Count()+is.Count())
 	}
-	return bytes + builtMemory*int64(largest)
+	return bytes + BuiltMemory*int64(largest)
 }
 
 // listingGrowth is the memory of a result's value and a list of its children, as a multiple of that of the value.

@@ -1,4 +1,4 @@
-package web
+package requestparse
 
 import (
 	"errors"
@@ -27,7 +27,7 @@ func TestParsePath(t *testing.T) {
 		{"characters of several bytes", "/%C3%BC/ü", tree.Path{"ü", "ü"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			got, err := parsePath(test.escaped)
+			got, err := Path(test.escaped)
 			if err != nil || !got.Equal(test.want) {
 				t.Errorf("%q, %v, want %q", got, err, test.want)
 			}
@@ -50,14 +50,14 @@ func TestParsePathRejects(t *testing.T) {
 		{"a key that is too long", "/" + strings.Repeat("k", tree.MaxKeyBytes+1), cluster.ErrTooLarge},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if path, err := parsePath(test.escaped); !errors.Is(err, test.want) {
+			if path, err := Path(test.escaped); !errors.Is(err, test.want) {
 				t.Errorf("%q, %v, want %v", path, err, test.want)
 			}
 		})
 	}
 }
 
-// FuzzParsePath compares parsePath with the escaping of net/url, starting from both URLs and keys.
+// FuzzParsePath compares Path with the escaping of net/url, starting from both URLs and keys.
 func FuzzParsePath(f *testing.F) {
 	for _, seed := range []string{
 		"", "/", "//", "/a/b", "/a%2Fb", "/a/", "/%", "/%zz", "/+", "/../.", "/_", "/%23", "/%00", "/\xff", "/ü", "/a?b", "a",
@@ -74,7 +74,7 @@ func FuzzParsePath(f *testing.F) {
 // checkParsed checks that an accepted path is valid, has one key per segment, and round-trips through its
 // canonical form.
 func checkParsed(t *testing.T, escaped string) {
-	path, err := parsePath(escaped)
+	path, err := Path(escaped)
 	if err != nil {
 		if !errors.Is(err, cluster.ErrInvalid) && !errors.Is(err, cluster.ErrTooLarge) {
 			t.Fatalf("%q: %v", escaped, err)
@@ -87,14 +87,14 @@ func checkParsed(t *testing.T, escaped string) {
 	if len(path) != strings.Count(escaped, "/") && escaped != "/" {
 		t.Fatalf("%q has keys %q", escaped, path)
 	}
-	if again, err := parsePath(escapePath(path)); err != nil || !again.Equal(path) {
+	if again, err := Path(escapePath(path)); err != nil || !again.Equal(path) {
 		t.Fatalf("%q is read as %q, and that as %q, %v", escaped, path, again, err)
 	}
 }
 
 // checkKeys checks that a path can be written in a URL if and only if it has no empty key.
 func checkKeys(t *testing.T, keys tree.Path) {
-	got, err := parsePath(escapePath(keys))
+	got, err := Path(escapePath(keys))
 	for _, key := range keys {
 		if key == "" && len(keys) > 1 && err == nil {
 			t.Fatalf("%q has an empty key, and is read as %q", keys, got)
@@ -108,7 +108,7 @@ func checkKeys(t *testing.T, keys tree.Path) {
 	}
 }
 
-// escapePath is the inverse of parsePath.
+// escapePath is the inverse of Path.
 func escapePath(path tree.Path) string {
 	var escaped strings.Builder
 	for _, key := range path {

@@ -1,4 +1,4 @@
-package web
+package eventframe
 
 import (
 	"encoding/json"
