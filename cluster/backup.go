@@ -109,7 +109,7 @@ func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.Sta
 	// The lifetimes are listed, and then encoded, in memory. The tree is streamed.
 	state := n.applied.State()
 	// The model of level 6 omits what on-leave operations reserve for wide records, which takes no memory here.
-	lifetimes := state.MemoryUnder(protocol.MemoryModel(6)) - state.Tree.Root().NarrowMemory()
+	lifetimes := state.MemoryUnder(protocol.MemoryModel(6)) - tree.Internals.NarrowMemory(state.Tree.Root())
 	needs := buffers + restore.EncodeBytes + lifetimes
 	if err := job.Reserve(waiting, account.Snapshots, needs); err != nil {
 		return err

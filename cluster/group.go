@@ -47,7 +47,7 @@ type Collection[T any] interface {
 // pattern follows no links. NewGroup does not block. The error matches [ErrInvalid] or [ErrTooLarge] if the pattern is
 // empty or malformed, or contains **.
 func NewGroup[T any](node *Node, pattern string) (Group[T], error) {
-	entries, err := tree.ParseGroup(pattern)
+	entries, err := tree.Internals.ParseGroup(pattern)
 	if err != nil {
 		return Group[T]{}, &Error{Operation: "new group", Err: err}
 	}
@@ -104,7 +104,7 @@ func (g Group[T]) FindFrom(t *tree.Tree, search Search) (Page[T], error) {
 }
 
 func findInGroup[T any](g groupHandle, t *tree.Tree, search Search, indexes []tree.Index) (Page[T], error) {
-	items, next, err := tree.FindInGroup[T](t, g.entries, search.inTree(), indexes...)
+	items, next, err := tree.Internals.FindInGroup[T](t, g.entries, search.inTree(), indexes...)
 	if err != nil {
 		return Page[T]{}, g.failed("find", t.Revision(), err)
 	}
@@ -120,7 +120,7 @@ func findInGroup[T any](g groupHandle, t *tree.Tree, search Search, indexes []tr
 // indexed fields with Equals or In. For an order or an inequality it has to skip the entries of the other maps, so the
 // index then helps only a map that has a large share of the group's entries.
 func (g Group[T]) AddIndex(fields ...string) (remove func(), err error) {
-	query, err := tree.GroupIndexQueryFor[T](g.handle.entries, fields...)
+	query, err := tree.Internals.GroupIndexQueryFor[T](g.handle.entries, fields...)
 	if err != nil {
 		return nil, g.handle.failed("add index", 0, err)
 	}

@@ -61,7 +61,7 @@ func (n *Node) TreeAt(ctx context.Context, revision uint64, queries ...tree.Quer
 	}
 	var scope history.Scope
 	for _, query := range queries {
-		scope = append(scope, query.Reads(tree.New(), tree.MaxAfreshWork)...)
+		scope = append(scope, tree.Internals.QueryReads(query, tree.New(), tree.MaxAfreshWork)...)
 	}
 	ctx, session := n.history.Begin(ctx)
 	defer session.End()
@@ -74,7 +74,7 @@ func (n *Node) TreeAt(ctx context.Context, revision uint64, queries ...tree.Quer
 			return nil, &Error{Operation: "read", Err: err}
 		}
 		past := draft.Extract(revision)
-		if scope == nil || !slices.ContainsFunc(queries, func(q tree.Query) bool { return q.MayFollowLinks(past) }) {
+		if scope == nil || !slices.ContainsFunc(queries, func(q tree.Query) bool { return tree.Internals.MayFollowLinks(q, past) }) {
 			return past, nil // the draft stays reserved until the job ends
 		}
 		draft.Close()
@@ -113,8 +113,8 @@ func (n *Node) RevisionAt(ctx context.Context, at time.Time) (revision uint64, e
 // node's ID. A name is cut to [fsm.MaxAuthorBytes].
 func WithAuthor(ctx context.Context, name string) context.Context { return author.With(ctx, name) }
 
-// HistoryLimit returns the size of the largest change that the history keeps, as [tree.Item.EncodedBytes]
-// estimates it for the items that the change removes or overwrites. A larger change ends the history of the
+// HistoryLimit returns the size of the largest change that the history keeps, as the estimated size of
+// the encoding of the items that the change removes or overwrites. A larger change ends the history of the
 // paths that it writes, or of all paths if it is a restore. Rarely, so does a small
 // command whose effects are too large to record.
 //

@@ -89,23 +89,23 @@ func (tx *Tx) readSpelling(query tree.Query) bool {
 	if !tx.checksChanges(query.Path()) {
 		return true
 	}
-	fields, err := tree.SearchedFields(query)
+	fields, err := tree.Internals.SearchedFields(query)
 	return err == nil && tx.rememberSearched(query.Path(), &fields)
 }
 
 // readQuerySpelling adds to the read set what a typed query reads beyond its untyped form, which the members repeat.
 func (tx *Tx) readQuerySpelling(query tree.Query) {
-	if !query.ReadsAnyCase() {
+	if !tree.Internals.ReadsAnyCase(query) {
 		return
 	}
 	entries, _ := tx.base.Get(query.Path())
 	// The transaction's own writes can move a page on to further entries.
-	respelled := query.Respelled(tx.base) || len(tx.changes) > 0 && query.Respelled(tx.draft.Tree())
+	respelled := tree.Internals.Respelled(query, tx.base) || len(tx.changes) > 0 && tree.Internals.Respelled(query, tx.draft.Tree())
 	recorded := entries.Kind() == tree.Object && !respelled && tx.readSpelling(query)
 	if recorded {
 		return
 	}
-	for _, path := range readset.Fewest(slices.Clone(query.Reads(tx.base, protocol.MaxQueryWork))) {
+	for _, path := range readset.Fewest(slices.Clone(tree.Internals.QueryReads(query, tx.base, protocol.MaxQueryWork))) {
 		tx.readBase(path, protocol.CondUnmodified)
 	}
 }
@@ -118,7 +118,7 @@ func (tx *Tx) rememberSearched(path tree.Path, searched *tree.Searched) bool {
 			keys = append(keys, *bound)
 		}
 	}
-	listed, filter := tree.AppendPath(nil, keys), searched.Filter.At(path).String()
+	listed, filter := tree.Internals.AppendPath(nil, keys), searched.Filter.At(path).String()
 	key := readKey{protocol.CondSearched, fmt.Sprintf("%s %t %t %s", filter, searched.Low != nil, searched.High != nil, listed)}
 	_, known := tx.reads[key]
 	if known {

@@ -34,11 +34,11 @@ func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
 	view, indexes := tx.draft.Tree(), indexesAt(m.entries.node, m.entries.path)
 	recorded := tx.readsWhole(m.entries.path, view)
 	if !recorded && tx.checksChanges(m.entries.path) {
-		searched, ok := tree.SearchedBy[T](view, m.entries.path, search.inTree(), indexes...)
+		searched, ok := tree.Internals.SearchedBy[T](view, m.entries.path, search.inTree(), indexes...)
 		recorded = ok && tx.readSearched(m.entries.path, searched)
 	}
 	if !recorded {
-		query, subtrees := tree.FindReads[T](view, m.entries.path, search.inTree(), indexes...)
+		query, subtrees := tree.Internals.FindReads[T](view, m.entries.path, search.inTree(), indexes...)
 		m.entries.addReads(tx, view, query, subtrees)
 	}
 	page, err := findInMap[T](m.entries, view, tx.committed, search, indexes)
@@ -50,7 +50,7 @@ func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
 	return page, err
 }
 
-// addReads adds the results of tree.FindReads for view to the transaction's read set.
+// addReads adds the results of tree.Internals.FindReads for view to the transaction's read set.
 func (m mapHandle) addReads(tx *Tx, view *tree.Tree, query tree.Query, subtrees []tree.Path) {
 	if len(subtrees) == 0 {
 		recorded := tx.readSearch(query, view) && tx.readSpelling(query)
@@ -66,7 +66,7 @@ func (m mapHandle) addReads(tx *Tx, view *tree.Tree, query tree.Query, subtrees 
 // maxSearchWork leaves the rest of a command's work to Tx.Query, which has no other way to be validated.
 const maxSearchWork = protocol.MaxQueryWork / 2
 
-// readSearch adds the result that a query from tree.FindReads has on view to the read set. It adds nothing
+// readSearch adds the result that a query from tree.Internals.FindReads has on view to the read set. It adds nothing
 // and reports false if the members cannot validate that result.
 func (tx *Tx) readSearch(query tree.Query, view *tree.Tree) bool {
 	for _, array := range tx.moving {
@@ -85,7 +85,7 @@ func (tx *Tx) readSearch(query tree.Query, view *tree.Tree) bool {
 	key := readKey{protocol.CondResult, "find " + query.String()}
 	if _, known := tx.reads[key]; !known {
 		left := maxSearchWork - tx.searchWork
-		value, exists, err := tx.base.Edit().EvalBounded(query, &left)
+		value, exists, err := tree.Internals.EvalBounded(tx.base.Edit(), query, &left)
 		tx.searchWork = maxSearchWork - left
 		c := protocol.Condition{Kind: protocol.CondResult, Query: query, Sum: protocol.SumResult(value, exists)}
 		if err != nil || c.Validate() != nil {

@@ -81,7 +81,7 @@ func (m mapHandle) migrate(ctx context.Context, typ codec.Type, change func(any)
 	if refusal != nil {
 		return MigrateResult{}, refusal
 	}
-	pass := migration{entries: m, group: tree.ChildrenOf(m.path), typ: typ, change: change}
+	pass := migration{entries: m, group: tree.Internals.ChildrenOf(m.path), typ: typ, change: change}
 	return pass.run(ctx)
 }
 

@@ -18,14 +18,14 @@ import "example.com/gstate/tree"
 // the condition does not fit T, or needs a comparison that only Go can make, as of durations and types with
 // a Compare method. Query reads no data and does not block.
 func (m Map[T]) Query(where tree.Condition) (tree.Query, error) {
-	return m.entries.checkQuery(tree.QueryFor[T](tree.ChildrenOf(m.entries.path), where))
+	return m.entries.checkQuery(tree.Internals.QueryFor[T](tree.Internals.ChildrenOf(m.entries.path), where))
 }
 
 // Query is like [Map.Query] for the entries of the group. The keys of its result omit the part of the pattern before
 // the first *: the entry tenants.acme.apps.web of tenants.*.apps has the key acme.apps.web. If there is such a part,
 // a condition on "$key" fails with [ErrInvalid].
 func (g Group[T]) Query(where tree.Condition) (tree.Query, error) {
-	return g.handle.checkQuery(tree.QueryFor[T](g.handle.entries, where))
+	return g.handle.checkQuery(tree.Internals.QueryFor[T](g.handle.entries, where))
 }
 
 // SearchQuery returns a query for the page that [Map.Find] would return, for a watch or a feed of package web.
@@ -47,23 +47,23 @@ func (g Group[T]) Query(where tree.Condition) (tree.Query, error) {
 // are supported. So is an ID such as a UUID or a ULID: a type that consists of unsigned integers, and that its method, if
 // it has one, compares in order. To search by a decimal, store it also as a number. SearchQuery reads no data and does not block.
 func (m Map[T]) SearchQuery(search Search) (tree.Query, error) {
-	return m.entries.checkQuery(tree.SearchQueryFor[T](tree.ChildrenOf(m.entries.path), search.inTree()))
+	return m.entries.checkQuery(tree.Internals.SearchQueryFor[T](tree.Internals.ChildrenOf(m.entries.path), search.inTree()))
 }
 
 // CountQuery returns a query for the number of entries that [Map.Find] would select with the condition.
 // It works and fails as [Map.SearchQuery] does.
 func (m Map[T]) CountQuery(where tree.Condition) (tree.Query, error) {
-	return m.entries.checkQuery(tree.CountQueryFor[T](tree.ChildrenOf(m.entries.path), where))
+	return m.entries.checkQuery(tree.Internals.CountQueryFor[T](tree.Internals.ChildrenOf(m.entries.path), where))
 }
 
 // SearchQuery is like [Map.SearchQuery] for the entries of the group. The key of a row is the entry's whole path, as in [Group.Find].
 func (g Group[T]) SearchQuery(search Search) (tree.Query, error) {
-	return g.handle.checkQuery(tree.SearchQueryFor[T](g.handle.entries, search.inTree()))
+	return g.handle.checkQuery(tree.Internals.SearchQueryFor[T](g.handle.entries, search.inTree()))
 }
 
 // CountQuery is like [Map.CountQuery] for the entries of the group.
 func (g Group[T]) CountQuery(where tree.Condition) (tree.Query, error) {
-	return g.handle.checkQuery(tree.CountQueryFor[T](g.handle.entries, where))
+	return g.handle.checkQuery(tree.Internals.CountQueryFor[T](g.handle.entries, where))
 }
 
 // checkQuery returns query, or err as an *Error.

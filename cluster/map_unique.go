@@ -73,7 +73,7 @@ func (m mapHandle) withUnique(typ reflect.Type, fields []string, search keySearc
 	if m.unique != nil {
 		rules = *m.unique
 	}
-	tuple, err := tree.TupleOf(typ, fields...)
+	tuple, err := tree.Internals.TupleOf(typ, fields...)
 	if err != nil {
 		rules.invalid = cmp.Or(rules.invalid, fmt.Errorf("unique field: %w", err))
 	} else {

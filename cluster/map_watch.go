@@ -80,13 +80,13 @@ func (m Map[T]) WatchWhere(ctx context.Context, where tree.Condition, options ..
 
 // watch returns a watch of the entries that satisfy where, or of all entries if where is nil.
 func (m mapHandle) watch(where *tree.Condition) entryWatch {
-	return entryWatch{node: m.node, entries: tree.ChildrenOf(m.path), isMap: true, where: where}
+	return entryWatch{node: m.node, entries: tree.Internals.ChildrenOf(m.path), isMap: true, where: where}
 }
 
 func watchEntries[T any](ctx context.Context, w entryWatch, options []WatchOption) iter.Seq2[MapEvent[T], error] {
 	var route *tree.Route
 	if w.where != nil {
-		route = tree.RouteFor[T](w.entries, *w.where)
+		route = tree.Internals.RouteFor[T](w.entries, *w.where)
 	}
 	all := w.withOwnOptions(options, route)
 	return func(yield func(MapEvent[T], error) bool) {
@@ -97,7 +97,7 @@ func watchEntries[T any](ctx context.Context, w entryWatch, options []WatchOptio
 
 // entryEvents is the part of an entryWatch that depends on the type of the entries.
 type entryEvents interface {
-	// filter is tree.FilterFor.
+	// filter is tree.Internals.FilterFor.
 	filter(entries tree.Group, where tree.Condition, root tree.Item) (func(tree.Item) (bool, error), error)
 	// add decodes a changed entry for the next event, and reports whether that event will list it. It returns a
 	// decoding error only for the new value; an error in the old value was reported by an earlier event.
@@ -113,7 +113,7 @@ type mapEvents[T any] struct {
 }
 
 func (*mapEvents[T]) filter(entries tree.Group, where tree.Condition, root tree.Item) (func(tree.Item) (bool, error), error) {
-	return tree.FilterFor[T](entries, where, root)
+	return tree.Internals.FilterFor[T](entries, where, root)
 }
 
 func (m *mapEvents[T]) add(key string, old, now tree.Item) (listed bool, err error) {

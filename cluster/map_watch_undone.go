@@ -76,7 +76,7 @@ func sameContent(a, b tree.Item) bool {
 	if a.Exists() != b.Exists() || replaced(a, b) {
 		return false
 	}
-	for range tree.ChildrenOf(nil).Diff(a, b) {
+	for range tree.Internals.ChildrenOf(nil).Diff(a, b) {
 		return false
 	}
 	return true

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"math/bits"
 	"time"
@@ -25,6 +26,8 @@ type internalMethods interface {
 	Node() *Node
 	// Queues returns what the node provides to its queues.
 	Queues() *queuelayout.Host[Op]
+	// RecentDeclarations yields the declared paths, and the empty queues that were in use recently.
+	RecentDeclarations(DeclarationFilter) iter.Seq[Declaration]
 	// Shared returns the values that the node's recipes share.
 	Shared() *nodehook.Shared
 	// Queued returns a result of the node's Logger method in a form that does not wait for a blocked log.
@@ -119,4 +122,8 @@ func (m internals) OwnMirrors() (count int, behind uint64, delay time.Duration) 
 
 func (m internals) Leaderless() (elapsed, limit time.Duration) {
 	return m.node.leaders.Leaderless(), m.node.leaderlessLimit()
+}
+
+func (m internals) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration] {
+	return m.node.recentDeclarations(filter)
 }

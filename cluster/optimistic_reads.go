@@ -104,7 +104,7 @@ func (tx *Tx) readPending(path tree.Path, item tree.Item) {
 	if _, known := tx.reads[key]; known {
 		return
 	}
-	value, exists, err := tx.base.Edit().EvalBounded(query, new(maxComparedWork))
+	value, exists, err := tree.Internals.EvalBounded(tx.base.Edit(), query, new(maxComparedWork))
 	if err != nil || !exists || !value.Equal(item.Value()) {
 		tx.needsCommitted = true
 		return

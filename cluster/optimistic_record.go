@@ -20,7 +20,7 @@ func (tx *Tx) getRecord(path tree.Path, typ reflect.Type) (_ record.Record, exis
 		return r, exists
 	}
 	c := r.Unmodified(slices.Clone(path), base, tx.committed)
-	tx.remember(readKey{c.Kind, string(tree.AppendPath(tree.AppendPath(nil, path), r.Fields))}, c)
+	tx.remember(readKey{c.Kind, string(tree.Internals.AppendPath(tree.Internals.AppendPath(nil, path), r.Fields))}, c)
 	return r, exists
 }
 

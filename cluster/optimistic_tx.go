@@ -101,7 +101,7 @@ func (tx *Tx) Keys(path tree.Path) []string {
 // [tree.MaxAfreshWork]. Query uses no index, and every member repeats it. In a large map, use
 // [Map.FindIn] instead, and [Map.Unique] to keep a field unique.
 func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
-	err := query.CheckPortable()
+	err := tree.Internals.CheckPortable(query)
 	if err != nil {
 		tx.err = errors.Join(tx.err, err)
 		return tree.Value{}, false
@@ -110,7 +110,7 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 		tx.readBase(array, protocol.CondUnmodified)
 	}
 	// The members know no Go types, so they compare the whole entries.
-	stored := query.Untyped()
+	stored := tree.Internals.Untyped(query)
 	err = tx.readResult(stored.String(), stored)
 	if err != nil {
 		const advice = "Tx.Query uses no index, so use Map.FindIn instead, or Map.Unique for a unique field"

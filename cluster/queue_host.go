@@ -21,7 +21,7 @@ func storedMemory(ops []Op) (memory int64) {
 		o := op.operation
 		isTimes := o.Value.Kind() == tree.Bytes && len(o.Path) > 0 && o.Path[len(o.Path)-1] == queuelayout.Times
 		if o.Kind.CarriesValue() && o.Kind != protocol.OpDeclare && !isTimes {
-			memory += o.Value.UnpackedMemoryAt("")
+			memory += tree.Internals.UnpackedMemoryAt(o.Value, "")
 		}
 	}
 	return memory

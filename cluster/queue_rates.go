@@ -28,13 +28,10 @@ func (n *Node) QueueRates(path tree.Path) (rates QueueRates, ok bool) {
 	return QueueRates(measured), ok
 }
 
-// RecentDeclarations is like [Node.Declarations], but also yields the empty queues that this node has seen in use within
+// recentDeclarations is like [Node.Declarations], but also yields the empty queues that this node has seen in use within
 // the last hour. An empty queue stores nothing, so it is not declared.
 // It omits the other empty queues without workers, which stay declared only because data or recipes remain below their paths.
-//
-// It is exported for gstate's own packages. Programs use [Node.Declarations],
-// or recipe.Monitor for metrics that include empty queues.
-func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration] {
+func (n *Node) recentDeclarations(filter DeclarationFilter) iter.Seq[Declaration] {
 	state := n.applied.State()
 	if !selectsQueues(filter) {
 		return state.Declarations(filter)

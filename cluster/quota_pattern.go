@@ -25,7 +25,7 @@ import (
 // The write fails with [ErrInvalid] or [ErrTooLarge] if the pattern is malformed, has no * or contains **, and with
 // [ErrLevel] below feature level 10.
 func SetQuotaPattern(pattern string, quota Quota) Op {
-	group, err := tree.ParseGroup(pattern)
+	group, err := tree.Internals.ParseGroup(pattern)
 	path, wildcards := group.Keys()
 	if err == nil && wildcards == 0 {
 		err = fmt.Errorf("%w: the pattern %.200q has no unquoted *; set the quota of a path instead", ErrInvalid, pattern)

@@ -113,7 +113,7 @@ func (v *View[S]) Get() (state S, revision uint64) {
 			v.node.watches.Reported(v.subscriber)
 		}
 		v.mu.result, v.mu.unreported = result, watch.Causes{}
-	case result == v.mu.result || len(result.Load().DeltasByChild(v.mu.result.Load())) == 0:
+	case result == v.mu.result || len(tree.Internals.DeltasByChild(result.Load(), v.mu.result.Load())) == 0:
 		v.mu.result = result // releases the old tree
 	}
 	v.mu.revision = current.Revision()

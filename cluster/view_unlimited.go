@@ -19,11 +19,11 @@ type unlimitedResult struct {
 func (u *unlimitedResult) update(memory *account.Account, query tree.Query, t *tree.Tree) *watch.LastResult {
 	if u.result == nil {
 		u.job = memory.Begin()
-	} else if watch.UnchangedSince(t, u.result.Load().Reads(), u.revision) {
+	} else if watch.UnchangedSince(t, tree.Internals.ResultReads(u.result.Load()), u.revision) {
 		return u.result
 	}
-	result := query.UnlimitedResult(t)
-	structure, value := result.Memory()
+	result := tree.Internals.UnlimitedResult(query, t)
+	structure, value := tree.Internals.MemoryOfResult(result)
 	u.job.Record(account.Watches, structure+value)
 	u.job.Pin(true)
 	u.result, u.revision = watch.NewLastResult(result), t.Revision()

@@ -72,7 +72,7 @@ type Event struct {
 func (e Event) Changes() []tree.Delta {
 	switch {
 	case e.ofView:
-		return e.result.DeltasByChild(e.before)
+		return tree.Internals.DeltasByChild(e.result, e.before)
 	case e.before == nil:
 		return nil
 	}
@@ -107,14 +107,15 @@ func (e Event) Children() iter.Seq2[string, tree.Delta] {
 }
 
 // Reads returns the roots of the subtrees that this event and the previous one were
-// computed from; see [tree.Result.Reads]. Use it to authorize delivering the event
+// computed from: the query's own path, the paths that it reads through "#", and the
+// targets of the links that it follows. Use it to authorize delivering the event
 // to a client. If the query follows links, the paths can differ for each event; see
 // also [GuardLinks].
 func (e Event) Reads() []tree.Path {
 	var reads []tree.Path
 	for _, result := range []*tree.Result{e.result, e.before} {
 		if result != nil {
-			reads = append(reads, result.Reads()...)
+			reads = append(reads, tree.Internals.ResultReads(result)...)
 		}
 	}
 	return reads
@@ -209,8 +210,8 @@ func Progress(every time.Duration) WatchOption {
 func OnlyChanges() WatchOption { return func(o *watchOptions) { o.onlyChanges = true } }
 
 // GuardLinks authorizes a watch whose query follows links. Whenever it does,
-// allowed is called on the consumer's goroutine with the paths of
-// [tree.Result.Reads], and an error from allowed ends the watch. Checking
+// allowed is called on the consumer's goroutine with the roots of the subtrees
+// that the result depends on, and an error from allowed ends the watch. Checking
 // [Event.Reads] is not enough for access control, because even the absence of
 // events reveals information about a link's target.
 func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {

@@ -67,14 +67,14 @@ func (w *watchLoop) authorizePast(result *tree.Result) error {
 	if w.options.pastGuard == nil {
 		return nil
 	}
-	return w.options.pastGuard(result.Reads())
+	return w.options.pastGuard(tree.Internals.ResultReads(result))
 }
 
 // resumeWithoutPast is resume for a consumer that may not see the history.
 func (w *watchLoop) resumeWithoutPast(latest *watch.LastResult, current *tree.Tree, refusal error) error {
 	w.options.newUndoTest = nil
 	switch {
-	case watch.UnchangedSince(current, latest.Load().Reads(), w.options.since):
+	case watch.UnchangedSince(current, tree.Internals.ResultReads(latest.Load()), w.options.since):
 		w.lastSent = latest
 		return w.emit(Event{Synced: true}, latest, current.Revision())
 	case w.options.every:

@@ -241,7 +241,7 @@ func (w *watchLoop) authorize(result *tree.Result) error {
 	if w.options.guard == nil || !result.Follows() {
 		return nil
 	}
-	return w.options.guard(result.Reads())
+	return w.options.guard(tree.Internals.ResultReads(result))
 }
 
 // advance moves to a result that equals the previous one, without an event. The result also
@@ -251,7 +251,7 @@ func (w *watchLoop) advance(result *watch.LastResult, revision uint64) {
 	if result.Load() == w.result.Load() {
 		return
 	}
-	if w.result = result; len(result.Load().DeltasByChild(w.lastSent.Load())) == 0 {
+	if w.result = result; len(tree.Internals.DeltasByChild(result.Load(), w.lastSent.Load())) == 0 {
 		w.lastSent = result
 	}
 }
@@ -268,7 +268,7 @@ func (w *watchLoop) emit(e Event, result *watch.LastResult, revision uint64) err
 	}
 	e.Exists, e.quietUntil = e.result.Exists(), max(e.quietUntil, w.revision)
 	if !w.options.onlyChanges {
-		e.Value, _ = e.result.LazyValue(e.before)
+		e.Value, _ = tree.Internals.LazyValue(e.result, e.before)
 	}
 	e.Expelled, w.unreported.Expelled = w.unreported.Expelled, nil
 	if !e.Progress {

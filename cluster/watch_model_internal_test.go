@@ -127,7 +127,7 @@ func (mw *modelWatch) sameChanges(changes []tree.Delta, before, now *tree.Result
 	}
 	want := now.Deltas(before)
 	for r := mw.reported; r < revision; r++ {
-		if len(changes) == 0 && now.Equal(before) && mw.query.MayFollowLinks(mw.m.trees[r]) {
+		if len(changes) == 0 && now.Equal(before) && tree.Internals.MayFollowLinks(mw.query, mw.m.trees[r]) {
 			return true
 		}
 	}

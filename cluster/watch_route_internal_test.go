@@ -33,7 +33,7 @@ func TestProgressOfARoutedTypedWatchHasItsOwnEntries(t *testing.T) {
 		var next func() (MapEvent[any], error, bool)
 		for i := range 20 {
 			where := tree.Field("agent").Equals(i)
-			w := entryWatch{node: r.node, entries: tree.ChildrenOf(tree.Path{"all"}), isMap: true, where: &where}
+			w := entryWatch{node: r.node, entries: tree.Internals.ChildrenOf(tree.Path{"all"}), isMap: true, where: &where}
 			var stop func()
 			next, stop = iter.Pull2(watchEntries[any](t.Context(), w, pullOptions(false, nil)))
 			defer stop()
@@ -173,9 +173,9 @@ func (r *routeTrial) untyped(where, rest string, every bool, options ...WatchOpt
 }
 
 func (r *routeTrial) typed(where tree.Condition, every bool, options ...WatchOption) pulledWatch {
-	w := entryWatch{node: r.node, entries: tree.ChildrenOf(tree.Path{"all"}), isMap: !r.nested, where: &where}
+	w := entryWatch{node: r.node, entries: tree.Internals.ChildrenOf(tree.Path{"all"}), isMap: !r.nested, where: &where}
 	if r.nested {
-		w.entries, _ = tree.ParseGroup("all.*.apps")
+		w.entries, _ = tree.Internals.ParseGroup("all.*.apps")
 	}
 	return pull(r.node, watchEntries[any](r.t.Context(), w, pullOptions(every, options)), func(e MapEvent[any]) (Event, string) {
 		text := fmt.Sprint(e.Whole, e.Changes, e.value())

@@ -141,9 +141,9 @@ type elementSet map[string]bool
 // appendSetKey appends bytes that two values share exactly if sameValue treats them as one.
 func (d *Draft) appendSetKey(dst []byte, v tree.Value) []byte {
 	if d.cost.enforced {
-		return v.AppendEquivalenceKey(dst)
+		return tree.Internals.AppendEquivalenceKey(v, dst)
 	}
-	return tree.AppendValue(dst, v)
+	return tree.Internals.AppendValue(dst, v)
 }
 
 // shortEncodingBytes is the longest encoding of a leaf that CompareCost covers.
@@ -175,10 +175,10 @@ func (d *Draft) search(array tree.Item, given tree.Value, found func(set element
 		case direct:
 			equal = child.IsLeaf() && d.sameValue(child, only)
 		case d.cost.enforced:
-			form, equal = child.FindEquivalent(set, longest, form)
+			form, equal = tree.Internals.FindEquivalent(child, set, longest, form)
 			cost = protocol.LookupCost/2 + int64(len(form))
 		default:
-			form, equal = tree.AppendItem(form[:0], child, longest)
+			form, equal = tree.Internals.AppendItem(form[:0], child, longest)
 			cost, equal = protocol.LookupCost/2+int64(len(form)), equal && set[string(form)]
 		}
 		if err := d.cost.spend(cost); err != nil {

@@ -102,7 +102,7 @@ func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	if err := d.End(); err != nil {
 		return b, fmt.Errorf("header: %w", err)
 	}
-	if b.Tree, err = tree.DecodeWithin(source, limit); err != nil {
+	if b.Tree, err = tree.Internals.DecodeWithin(source, limit); err != nil {
 		return b, err
 	}
 	if b.Lives, err = readLifetimes(source, limit-b.Tree.Root().Memory()); err != nil {
@@ -172,10 +172,10 @@ func leastMemory(section []byte) (memory int64) {
 		if kind == protocol.OpDeclare || kind == protocol.OpExpire {
 			items, _, _ := e.SkipValue()
 			memory += max(items-1, 0) * protocol.DecodedItemBytes // a valid one has a leaf
-			memory += tree.EstimateMemory(1, 0)
+			memory += tree.Internals.EstimateMemory(1, 0)
 			continue
 		}
-		memory += 2 * tree.EstimateMemory(1, 64) // the two entries that link an item to an owner
+		memory += 2 * tree.Internals.EstimateMemory(1, 64) // the two entries that link an item to an owner
 		switch {
 		case kind.CarriesValue():
 			items, _, _ := e.SkipValue()

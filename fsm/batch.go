@@ -39,7 +39,7 @@ func (b *batch) run(logs []*raft.Log, responses []any) (n int, err error) {
 	if len(logs) > 1 { // growing for each entry would copy the changes of the earlier ones
 		b.draft.reserve(countCommands(logs))
 	}
-	for ; n < len(logs) && b.draft.edit.JournalBytes() < b.draft.journalLimit/journalPublishShare && !b.draft.restored; n++ {
+	for ; n < len(logs) && tree.Internals.JournalBytes(b.draft.edit) < b.draft.journalLimit/journalPublishShare && !b.draft.restored; n++ {
 		responses[n] = b.entry(logs[n])
 	}
 	b.state = b.state.with(b.draft)
@@ -141,7 +141,7 @@ func (b *batch) command(data []byte, index uint64) protocol.Answer {
 	if b.state.Level < protocol.KnownLevel && command.Level() > b.state.Level {
 		return b.answer(protocol.Answer{Code: protocol.CodeInvalid}) // as a release without that level would
 	}
-	b.draft.edit.OmitLargeWrites(b.state.Level >= OutlineLevel)
+	tree.Internals.OmitLargeWrites(b.draft.edit, b.state.Level >= OutlineLevel)
 	b.draft.automatic = command.Kind == protocol.KindTick || command.Kind == protocol.KindRefresh || command.Kind == protocol.KindLeave
 	if command.Kind != protocol.KindCheckpoint {
 		b.state.unchanged, b.state.Compared = false, false
@@ -241,7 +241,7 @@ func (b *batch) execute(command *protocol.Command) protocol.Answer {
 func (b *batch) write(command *protocol.Command) protocol.Answer {
 	if b.state.Level >= protocol.StampLevel && (command.Parts.Count > 0 || b.draft.size >= largeCommandBytes && command.Kind != protocol.KindStage) {
 		b.draft.whole = new(b.draft.edit.Mark())
-		b.draft.edit.OmitLargeWrites(false) // the difference from the mark says more
+		tree.Internals.OmitLargeWrites(b.draft.edit, false) // the difference from the mark says more
 		defer func() { b.draft.whole = nil }()
 	}
 	switch command.Kind {

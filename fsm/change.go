@@ -16,7 +16,7 @@ type Change struct {
 	// Reasons is the set of causes of the change.
 	Reasons Reasons
 	// Opaque reports a restore, a prepared revert, or a change that was too large for the journal. The encoding
-	// of its write can be undone, but not redone; see [tree.Edit.JournalDiff] and [Change.Incomplete].
+	// of its write can be undone, but not redone; see tree.Internals.JournalDiff and [Change.Incomplete].
 	Opaque bool
 	// Writes lists the operations that modified the tree, in order. A union or
 	// difference appears as a [tree.Edit.Splice].
@@ -185,7 +185,7 @@ type changeEnd struct{ writes, expelled uint32 }
 
 // reserve preallocates for the changes of the given number of commands.
 func (d *Draft) reserve(commands int) {
-	d.edit.GrowJournal(commands)
+	tree.Internals.GrowJournal(d.edit, commands)
 	d.changes, d.ends = slices.Grow(d.changes, commands), slices.Grow(d.ends, commands)
 }
 
@@ -215,18 +215,18 @@ const (
 // keepJournal makes the draft record its changes, up to about limit bytes.
 func (d *Draft) keepJournal(limit int64) {
 	d.journalLimit = limit
-	d.edit.KeepJournal()
-	d.edit.LimitJournal(limit)
+	tree.Internals.KeepJournal(d.edit)
+	tree.Internals.LimitJournal(d.edit, limit)
 }
 
 // journalOverflowed reports whether the edit has discarded its journal.
 func (d *Draft) journalOverflowed() bool {
-	return d.edit.JournalBytes() > d.journalLimit && len(d.edit.Journal()) == 0
+	return tree.Internals.JournalBytes(d.edit) > d.journalLimit && len(tree.Internals.Journal(d.edit)) == 0
 }
 
 // omittedWrites reports whether the journal has only the path of a write of the change that was just committed.
 func (d *Draft) omittedWrites() bool {
-	writes := d.edit.Journal()
+	writes := tree.Internals.Journal(d.edit)
 	if n := len(d.ends); n > 0 {
 		writes = writes[min(int(d.ends[n-1].writes), len(writes)):]
 	}
@@ -236,7 +236,7 @@ func (d *Draft) omittedWrites() bool {
 // noteChange records the change that was just committed.
 func (d *Draft) noteChange(revision uint64, temporary temporaryList, leased []tree.Path, recipes []Declaration, opaque bool) {
 	if opaque {
-		d.edit.JournalDiff(*d.whole)
+		tree.Internals.JournalDiff(d.edit, *d.whole)
 		*d.whole, d.opaque = d.edit.Mark(), true
 	} else if d.omittedWrites() {
 		opaque, d.opaque = true, true
@@ -249,7 +249,7 @@ func (d *Draft) noteChange(revision uint64, temporary temporaryList, leased []tr
 	change := Change{Revision: revision, Reasons: d.reasons, Opaque: opaque, Stamp: stamp}
 	change.SetEffects(Effects{Temporary: temporary.temporary, Bound: temporary.bound, deferred: temporary.deferred, Leased: leased, Recipes: recipes})
 	d.changes = append(d.changes, change)
-	d.ends = append(d.ends, changeEnd{uint32(len(d.edit.Journal())), uint32(len(d.expelled))})
+	d.ends = append(d.ends, changeEnd{uint32(len(tree.Internals.Journal(d.edit))), uint32(len(d.expelled))})
 }
 
 // listChanges returns the changes committed since the draft was created, including opaque ones, or nil
@@ -259,7 +259,7 @@ func (d *Draft) listChanges() []Change {
 	if d.journalOverflowed() {
 		return nil
 	}
-	changes, journal := slices.Clip(d.changes), d.edit.Journal()
+	changes, journal := slices.Clip(d.changes), tree.Internals.Journal(d.edit)
 	// Commands that changed nothing must not retain what reserve has allocated for them.
 	sparse := cap(d.changes) / 4 * 3
 	if len(changes) <= sparse {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"example.com/gstate/internal/testkit/tier"
+	"example.com/gstate/tree"
 )
 
 // Replaying State.Changes on the previous tree must reproduce the new tree, including metadata.
@@ -23,7 +24,7 @@ func TestChangesReproduceTheTree(t *testing.T) {
 					t.Fatalf("seed %d: change %+v, want revision %d with reasons and writes", seed, change, revision)
 				}
 				for _, write := range change.Writes {
-					edit.Redo(write)
+					tree.Internals.Redo(edit, write)
 				}
 			}
 			if after := machine.State().Tree; edit.Tree().Digest() != after.Digest() {

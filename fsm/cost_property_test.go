@@ -32,7 +32,7 @@ func newAdversary(t *testing.T, seed uint64, scale int) *adversary {
 
 // count returns how many times something of the given encoded size fits into a command.
 func (a *adversary) count(bytes, limit int) int {
-	return max(1, min(limit, MaxCommandBytes*9/10/(bytes+len(tree.AppendPath(nil, a.base))*2+16))/a.scale)
+	return max(1, min(limit, MaxCommandBytes*9/10/(bytes+len(tree.Internals.AppendPath(nil, a.base))*2+16))/a.scale)
 }
 
 // state fills a machine with data that makes operations expensive.
@@ -63,7 +63,7 @@ func (a *adversary) value(n int) tree.Value {
 	if a.IntN(4) == 0 {
 		return tree.ArrayValue(series(n/4+1, func(i int) tree.Value { return tree.IntValue(int64(i)) })...)
 	}
-	return tree.ArrayValue(slices.Repeat([]tree.Value{element}, n/len(tree.AppendValue(nil, element))+1)...)
+	return tree.ArrayValue(slices.Repeat([]tree.Value{element}, n/len(tree.Internals.AppendValue(nil, element))+1)...)
 }
 
 // operations generates operations of one kind, which together fit into one command.

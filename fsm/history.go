@@ -39,7 +39,7 @@ func (s State) Cursors() []Cursor {
 }
 
 func cursorPath(registered tree.Item) tree.Path {
-	path, _, _ := tree.ConsumePath(registered.Value().Bytes()) // validated when stored
+	path, _, _ := tree.Internals.ConsumePath(registered.Value().Bytes()) // validated when stored
 	return path
 }
 
@@ -75,7 +75,7 @@ func (d *Draft) holdHistory(path tree.Path) error {
 			return fmt.Errorf("%w: no room for another cursor", tree.ErrTooLarge)
 		}
 	}
-	d.writeSetting(key, tree.BytesValue(tree.AppendPath(nil, path)))
+	d.writeSetting(key, tree.BytesValue(tree.Internals.AppendPath(nil, path)))
 	return nil
 }
 

@@ -39,7 +39,7 @@ func decodeLifetime(record tree.Item) lifetime {
 	if isPlainKey(read.key) {
 		read.path = slices.Clip(appendKeyPath(make(tree.Path, 0, 4), read.key))
 	} else if encoded, ok := record.Child(fieldPath); ok {
-		read.path, _, _ = tree.ConsumePath(encoded.Value().Bytes()) // written by tree.AppendPath
+		read.path, _, _ = tree.Internals.ConsumePath(encoded.Value().Bytes()) // written by tree.AppendPath
 	}
 	return read
 }
@@ -88,7 +88,7 @@ func (l lifetimeIndex) store(record lifetime) {
 	}
 	fields := map[string]tree.Value{fieldCreated: tree.IntValue(int64(record.created))}
 	if !isPlainKey(record.key) {
-		fields[fieldPath] = tree.BytesValue(tree.AppendPath(nil, record.path))
+		fields[fieldPath] = tree.BytesValue(tree.Internals.AppendPath(nil, record.path))
 	}
 	if record.empty != unmarked {
 		fields[fieldEmpty] = tree.IntValue(int64(record.empty))

@@ -166,7 +166,7 @@ func (d *Draft) noteRemoved(path tree.Path, item tree.Item) {
 	var key, hashed string
 	var record tree.Item
 	if !d.lifetimes.ordered || d.manyCursors() {
-		d.removed.encoded = tree.AppendPath(d.removed.encoded[:0], path)
+		d.removed.encoded = tree.Internals.AppendPath(d.removed.encoded[:0], path)
 		hashed = encodedItemKey(d.removed.encoded)
 	}
 	if key = hashed; d.lifetimes.ordered {

@@ -43,7 +43,7 @@ func (s State) measureImplied() (m impliedMemory) {
 }
 
 // dueFieldMemory is the exact memory of the field that a record gets when its lease starts.
-var dueFieldMemory = tree.EstimateMemory(1, len(fieldDue)+8)
+var dueFieldMemory = tree.Internals.EstimateMemory(1, len(fieldDue)+8)
 
 // listedLeaseMemory returns the memory of a lease beside its record, before and after it starts.
 func listedLeaseMemory(level protocol.Level) (waiting, running int64) {
@@ -65,7 +65,7 @@ func indexMemory(root tree.Item, level protocol.Level) (memory int64) {
 		case indexDue:
 			memory += int64(list.Count()-list.Len()) * running
 		default:
-			memory += list.UnpackedMemory()
+			memory += tree.Internals.UnpackedMemory(list)
 		}
 	}
 	return memory
@@ -78,7 +78,7 @@ func rulesMemory(settings *tree.Tree) int64 {
 	}
 	quotas, _ := settings.Root().Child(settingQuotas)
 	cursors, _ := settings.Root().Child(settingCursors)
-	return quotas.UnpackedMemory() + cursors.UnpackedMemory()
+	return tree.Internals.UnpackedMemory(quotas) + tree.Internals.UnpackedMemory(cursors)
 }
 
 // parsedQuotaMemory returns the memory of a quota beside its entry in the settings.

@@ -50,7 +50,7 @@ func (s State) branchGrowth(model protocol.MemoryModel, operations []protocol.Op
 	g := MemoryDelta{Gross: gross, Net: net, Alone: net, Unpacking: gross - written}
 	for _, path := range freed {
 		item, _ := s.Tree.Get(path)
-		g.Freed += item.UnpackedMemory()
+		g.Freed += tree.Internals.UnpackedMemory(item)
 	}
 	if net > 0 && (g.Freed > 0 || first.creditsAlone) {
 		g.Alone = min(net, max(first.alone(model, operations, freed), 0)) // a branch that fails frees nothing
@@ -67,7 +67,7 @@ func (s State) branchGrowth(model protocol.MemoryModel, operations []protocol.Op
 // lowerCountGrowth returns MemoryDelta.Alone, given that bound for the count with wide records. The state has the lower
 // of that count and the one under NarrowModel (see MemoryModel.items), so a write that fits under NarrowModel still fits.
 func (p *growthPass) lowerCountGrowth(operations []protocol.Operation, wide int64) int64 {
-	saved := p.root.NarrowMemory() - p.root.Memory()
+	saved := tree.Internals.NarrowMemory(p.root) - p.root.Memory()
 	lead := saved - p.state.implied.onLeave.Wide
 	registers := slices.ContainsFunc(operations, func(o protocol.Operation) bool { return o.Kind == protocol.OpOnLeave })
 	if wide <= lead || saved == 0 && lead == 0 && !p.creditsAlone && !registers {
@@ -135,7 +135,7 @@ func (p *growthPass) alone(model protocol.MemoryModel, operations []protocol.Ope
 		// Packing that the deletion of a shifted array has brought about only lowers the credit.
 		credit += itemMemory(model, item)
 		if parent, _ := p.state.Tree.Get(path[:len(path)-1]); item.Exists() && model.Packs() && packingSaves(model, parent) > 0 {
-			credit -= tree.EstimateMemory(1, 0) // a packed item has no record of its own
+			credit -= tree.Internals.EstimateMemory(1, 0) // a packed item has no record of its own
 		}
 		_ = edit.Delete(path)
 	}
@@ -189,7 +189,7 @@ func (p *growthPass) write(o protocol.Operation) (net int64) {
 	item, key := p.root, ""
 	for i := range path {
 		if i > 0 && !item.Exists() {
-			net += tree.EstimateMemory(1, len(key))
+			net += tree.Internals.EstimateMemory(1, len(key))
 		}
 		key = path[i]
 		item = p.child(item, key)
@@ -200,10 +200,10 @@ func (p *growthPass) write(o protocol.Operation) (net int64) {
 	case protocol.OpInsert:
 		return net + p.replaceGrowth(item, key, o.Value)
 	case protocol.OpUnion:
-		return net + o.Value.UnpackedMemoryAt(key) + tree.EstimateMemory(0, protocol.MaxIndexBytes*o.Value.Len())
+		return net + tree.Internals.UnpackedMemoryAt(o.Value, key) + tree.Internals.EstimateMemory(0, protocol.MaxIndexBytes*o.Value.Len())
 	case protocol.OpAdd, protocol.OpMin, protocol.OpMax:
 		if !item.IsLeaf() {
-			net += o.Value.UnpackedMemoryAt(key)
+			net += tree.Internals.UnpackedMemoryAt(o.Value, key)
 		}
 		return net
 	case protocol.OpReplace, protocol.OpPut:
@@ -211,7 +211,7 @@ func (p *growthPass) write(o protocol.Operation) (net int64) {
 		return net + p.replaceGrowth(item, key, o.Value)
 	}
 	if len(path) == 0 && o.Value.Kind() == tree.Array { // an array is merged into the root
-		return o.Value.UnpackedMemoryAt(key)
+		return tree.Internals.UnpackedMemoryAt(o.Value, key)
 	}
 	return net + p.merge(slices.Clip(path), item, key, o.Value)
 }
@@ -233,7 +233,7 @@ func (p *growthPass) child(parent tree.Item, key string) tree.Item {
 func (p *growthPass) merge(path tree.Path, item tree.Item, key string, v tree.Value) (net int64) {
 	if v.Kind() != tree.Object || item.Len() == 0 {
 		// Only an item that frees some of its memory is worth a second pass.
-		if net = p.replaceGrowth(item, key, v); len(path) > 0 && item.Exists() && v.UnpackedMemoryAt(key)-item.UnpackedMemory() < net {
+		if net = p.replaceGrowth(item, key, v); len(path) > 0 && item.Exists() && tree.Internals.UnpackedMemoryAt(v, key)-tree.Internals.UnpackedMemory(item) < net {
 			p.freed = append(p.freed, slices.Clone(path))
 		}
 		return net
@@ -250,7 +250,7 @@ func (p *growthPass) replaceGrowth(item tree.Item, key string, v tree.Value) (ne
 	case !item.Exists():
 		return valueMemory(p.model, key, v)
 	case item.IsLeaf() && v.Kind() < tree.Array:
-		return max(v.MemoryAt(key)-item.Memory(), 0)
+		return max(tree.Internals.MemoryAt(v, key)-item.Memory(), 0)
 	case v.Kind() == tree.Object:
 		for key, member := range v.Members() {
 			child, _ := item.Child(key)
@@ -263,7 +263,7 @@ func (p *growthPass) replaceGrowth(item tree.Item, key string, v tree.Value) (ne
 			net += p.replaceGrowth(child, key, element)
 		}
 	default:
-		net = v.MemoryAt(key) - tree.EstimateMemory(1, len(key))
+		net = tree.Internals.MemoryAt(v, key) - tree.Internals.EstimateMemory(1, len(key))
 	}
 	return net
 }

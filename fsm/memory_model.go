@@ -11,28 +11,28 @@ func itemMemory(m protocol.MemoryModel, item tree.Item) int64 {
 	case m > protocol.NarrowModel:
 		return item.Memory()
 	case m.Packs():
-		return item.NarrowMemory()
+		return tree.Internals.NarrowMemory(item)
 	}
-	return item.UnpackedMemory()
+	return tree.Internals.UnpackedMemory(item)
 }
 
 // valueMemory returns the memory of a new item with the given key and value.
 func valueMemory(m protocol.MemoryModel, key string, v tree.Value) int64 {
 	switch {
 	case m > protocol.NarrowModel:
-		return v.MemoryAt(key)
+		return tree.Internals.MemoryAt(v, key)
 	case m.Packs():
-		return v.NarrowMemoryAt(key)
+		return tree.Internals.NarrowMemoryAt(v, key)
 	}
-	return v.UnpackedMemoryAt(key)
+	return tree.Internals.UnpackedMemoryAt(v, key)
 }
 
 // packingSaves returns at least what the model saves by packing the direct children of item.
 func packingSaves(m protocol.MemoryModel, item tree.Item) int64 {
 	if m > protocol.NarrowModel {
-		return item.PackingSaves()
+		return tree.Internals.PackingSaves(item)
 	}
-	return item.NarrowPackingSaves()
+	return tree.Internals.NarrowPackingSaves(item)
 }
 
 // treeMemory returns the memory of t with all that the on-leave operations can add. However many of those there are,

@@ -276,7 +276,7 @@ func TestEstimateFollowsTheHeap(t *testing.T) {
 			s := d.State()
 			heap := max(liveHeap()-base, 0)
 			t.Logf("seed %d, %s: heap %d, estimate %d, ratio %.2f", seed, stage, heap, s.Memory(), float64(heap)/float64(s.Memory()))
-			reserved := treeMemory(protocol.OwnModel, s.Tree, s.implied.onLeave) - s.Tree.Root().Memory() + s.Lives.Root().UnpackedMemory() - s.Lives.Root().Memory()
+			reserved := treeMemory(protocol.OwnModel, s.Tree, s.implied.onLeave) - s.Tree.Root().Memory() + tree.Internals.UnpackedMemory(s.Lives.Root()) - s.Lives.Root().Memory()
 			if heap > s.Memory()*3/2+noise || s.Memory()-reserved > excess*heap+noise {
 				t.Errorf("seed %d, %s: the heap has %d bytes, the estimate is %d", seed, stage, heap, s.Memory())
 			}

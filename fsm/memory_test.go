@@ -295,7 +295,7 @@ func (s State) garbage() (stale int64) {
 			continue
 		}
 		owners, _ := item.Child(fieldOwners)
-		stale += item.UnpackedMemory() + int64(owners.Len())*tree.EstimateMemory(1, len(record.key)) // in their lists
+		stale += tree.Internals.UnpackedMemory(item) + int64(owners.Len())*tree.Internals.EstimateMemory(1, len(record.key)) // in their lists
 		if record.ttl > 0 {
 			stale += listed
 		}

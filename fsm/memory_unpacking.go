@@ -34,7 +34,7 @@ func (p *growthPass) unpackingOnce(o protocol.Operation, several bool) int64 {
 
 // savedIn returns the sum of MemoryModel.packingSaves over item and its descendants.
 func (p *growthPass) savedIn(item tree.Item) int64 {
-	return item.UnpackedMemory() - itemMemory(max(p.release, protocol.NarrowModel), item)
+	return tree.Internals.UnpackedMemory(item) - itemMemory(max(p.release, protocol.NarrowModel), item)
 }
 
 // unpacking returns the savings of the packed items of the state that o may end. Items that are packed

@@ -33,7 +33,7 @@ func quotasIn(settings *tree.Tree) []protocol.PathQuota {
 	var all []protocol.PathQuota
 	for _, item := range list.Children() {
 		encoded, _ := item.Child(quotaPath)
-		path, _, _ := tree.ConsumePath(encoded.Value().Bytes()) // written by setQuota
+		path, _, _ := tree.Internals.ConsumePath(encoded.Value().Bytes()) // written by setQuota
 		limits, _ := item.Child(quotaLimits)
 		quota, _ := protocol.QuotaOf(path, limits.Value())
 		all = append(all, quota)

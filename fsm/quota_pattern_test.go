@@ -316,7 +316,7 @@ func TestPatternNeedsLevel10AndBackupVersion3(t *testing.T) {
 
 // quotaOn returns the operation that sets the quota of a path or pattern.
 func quotaOn(t *testing.T, text string, quota Quota) protocol.Operation {
-	group, err := tree.ParseGroup(text)
+	group, err := tree.Internals.ParseGroup(text)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -104,7 +104,7 @@ func (d *Draft) quotaBase(quota protocol.PathQuota) (base [3]uint64, recorded bo
 func (d *Draft) setQuotaBase(quota protocol.PathQuota, base [3]uint64) {
 	key, fields := matchBaseKey(quota), Quota{Items: base[0], Bytes: base[1], Children: base[2]}.LimitValues()
 	if quota.Wildcards != 0 {
-		fields[quotaPath] = tree.BytesValue(tree.AppendPath(nil, quota.Path))
+		fields[quotaPath] = tree.BytesValue(tree.Internals.AppendPath(nil, quota.Path))
 		// One change can record many bases, so each pays for checking two others. The keys are hashes.
 		bases, _ := d.settings.Get(atMatchBases)
 		position := uint64(bases.Position(key[len(key)-1]))
@@ -124,7 +124,7 @@ func (d *Draft) freeMatchBase(position uint64) {
 	}
 	for key, base := range bases.ChildrenFrom(int(position % uint64(bases.Len()))) {
 		encoded, _ := base.Child(quotaPath)
-		path, _, _ := tree.ConsumePath(encoded.Value().Bytes()) // written by setQuotaBase
+		path, _, _ := tree.Internals.ConsumePath(encoded.Value().Bytes()) // written by setQuotaBase
 		d.cost.charge(protocol.CheckCost + pathCost(path))
 		_, exists := d.edit.Get(path)
 		if !exists {

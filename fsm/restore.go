@@ -154,7 +154,7 @@ func (d *Draft) replaceState(b preparedBackup, c protocol.Command, now uint64) {
 	}
 	d.implied.onLeave = protocol.DeferredMemory{}
 	if c.Kind == protocol.KindRestoreAt {
-		d.edit.RestorePrepared(b.restore, b.Tree, c.Point.Floor, c.Point.Foreign)
+		tree.Internals.RestorePrepared(d.edit, b.restore, b.Tree, c.Point.Floor, c.Point.Foreign)
 	} else {
 		d.edit.Restore(b.Tree)
 	}

@@ -74,7 +74,7 @@ func (p *Preparation) Run(ctx context.Context) {
 	if c.Kind == protocol.KindPrepareRevert {
 		p.mu.result.revert, _ = buildRevert(p.mu.base, c.Path, p.revert, source)
 	} else if backup, err := DecodeBackup(source); err == nil {
-		p.mu.result.preparedBackup = preparedBackup{backup, p.mu.base.PrepareRestore(backup.Tree, c.Point.Floor, c.Point.Foreign)}
+		p.mu.result.preparedBackup = preparedBackup{backup, tree.Internals.PrepareRestore(p.mu.base, backup.Tree, c.Point.Floor, c.Point.Foreign)}
 	}
 }
 

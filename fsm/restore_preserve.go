@@ -26,9 +26,9 @@ import (
 // pathSet is a set of paths.
 type pathSet map[string]bool
 
-func (s pathSet) add(path tree.Path) { s[string(tree.AppendPath(nil, path))] = true }
+func (s pathSet) add(path tree.Path) { s[string(tree.Internals.AppendPath(nil, path))] = true }
 
-func (s pathSet) has(path tree.Path) bool { return s[string(tree.AppendPath(nil, path))] }
+func (s pathSet) has(path tree.Path) bool { return s[string(tree.Internals.AppendPath(nil, path))] }
 
 // covers reports whether the set has path or one of its ancestors.
 func (s pathSet) covers(path tree.Path) bool {

@@ -63,7 +63,7 @@ type builtRevert struct {
 
 // buildRevert applies the operations in source to the item that base has at path.
 func buildRevert(base *tree.Tree, path tree.Path, in revertInputs, source io.Reader) (*builtRevert, error) {
-	d, built := NewDraft(base.Extract(in.revision-1, path)), new(builtRevert)
+	d, built := NewDraft(tree.Internals.Extract(base, in.revision-1, path)), new(builtRevert)
 	err := readRevert(source, path, func(o protocol.Operation) error {
 		if o.Kind == protocol.OpPersist || o.Kind == protocol.OpDeclare {
 			built.lifetimes = append(built.lifetimes, o)
@@ -142,7 +142,7 @@ func (d *Draft) graft(put protocol.Operation, built *builtRevert) error {
 			return err
 		}
 		d.noteRemovedBy(protocol.Operation{Kind: protocol.OpDelete, Path: put.Path}) // any part of the item may be removed
-		d.edit.Graft(put.Path, built.tree)
+		tree.Internals.Graft(d.edit, put.Path, built.tree)
 		d.dropDeclarations(put)
 		d.endRemoved(put)
 		d.emptied = append(d.emptied, built.emptied...)
@@ -163,7 +163,7 @@ func (s State) RevertedMemory(t *tree.Tree, path tree.Path, persist []tree.Path,
 	for _, at := range persist {
 		_ = d.persist(protocol.Operation{Kind: protocol.OpPersist, Path: at}) // the revert reports a missing item
 	}
-	d.edit.Graft(path, t)
+	tree.Internals.Graft(d.edit, path, t)
 	for _, declaration := range declare {
 		d.declare(declaration)
 	}

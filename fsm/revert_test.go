@@ -153,8 +153,8 @@ func TestRevertCommandHasTheEffectOfItsOperations(t *testing.T) {
 			continue
 		}
 		change, edit := grafted.published.Undo[0], b.Tree.Edit()
-		encoded, _ := tree.AppendWrite(nil, change.Writes[0], 1<<20)
-		if err := edit.Undo(encoded, change.Revision); err != nil || !change.Opaque || !edit.Tree().Root().Value().Equal(before.Tree.Root().Value()) {
+		encoded, _ := tree.Internals.AppendWrite(nil, change.Writes[0], 1<<20)
+		if err := tree.Internals.Undo(edit, encoded, change.Revision); err != nil || !change.Opaque || !edit.Tree().Root().Value().Equal(before.Tree.Root().Value()) {
 			t.Fatalf("seed %d: undone to %v with error %v", seed, edit.Tree().Root().Value(), err)
 		}
 		for _, temporary := range plain.published.Changes[0].Effects().Temporary {

@@ -155,7 +155,7 @@ func (d *Draft) setQuota(o protocol.Operation) error {
 	}
 	d.implied.quotas += parsedQuotaMemory(o.Path)
 	d.writeSetting(key, tree.ObjectValue(map[string]tree.Value{
-		quotaPath:   tree.BytesValue(tree.AppendPath(nil, o.Path)),
+		quotaPath:   tree.BytesValue(tree.Internals.AppendPath(nil, o.Path)),
 		quotaLimits: o.Value,
 	}))
 	return nil

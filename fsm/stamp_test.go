@@ -115,8 +115,8 @@ func TestChangeThatExceedsTheJournalCanBeUndone(t *testing.T) {
 		}
 		edit := s.published.Tree.Edit()
 		for _, change := range slices.Backward(s.published.Undo) {
-			encoded, _ := tree.AppendWrite(nil, change.Writes[0], 1<<30)
-			if err := edit.Undo(encoded, change.Revision); err != nil {
+			encoded, _ := tree.Internals.AppendWrite(nil, change.Writes[0], 1<<30)
+			if err := tree.Internals.Undo(edit, encoded, change.Revision); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -31,7 +31,7 @@ func decodeItems(t testing.TB, noShortcut bool, limit int64, payloads []string) 
 func describeRecord(out *strings.Builder, r *record) {
 	c := r.contents
 	c.ref = nil
-	fmt.Fprintf(out, "%q %d %d %d %v %v %v %x %x\n", r.key, r.created, r.modified, r.version, r.digest, c, r.totals(), AppendValue(nil, r.value()), r.contents.block())
+	fmt.Fprintf(out, "%q %d %d %d %v %v %v %x %x\n", r.key, r.created, r.modified, r.version, r.digest, c, r.totals(), Internals.AppendValue(nil, r.value()), r.contents.block())
 	if r.contents.isPaged() {
 		for child := range r.contents.all() {
 			describeRecord(out, child)
@@ -52,14 +52,16 @@ func parentItem(key string, tag byte, children ...string) string {
 	return item(key, 1, 2, 2, string([]byte{tag, byte(len(children))})) + strings.Join(children, "")
 }
 
-func leafItem(key string, v Value) string { return item(key, 1, 0, 1, string(AppendValue(nil, v))) }
+func leafItem(key string, v Value) string {
+	return item(key, 1, 0, 1, string(Internals.AppendValue(nil, v)))
+}
 
 // flatSample has every kind of leaf and of metadata, in parents whose keys are the same, or are in part.
 func flatSample() string {
 	fields := []string{
 		leafItem("2", Value{}), leafItem("10", BoolValue(true)), leafItem("", BoolValue(false)),
-		item("a", 300, 0, 1, string(AppendValue(nil, IntValue(-70_000)))), item("b", 1, 200, 130, string(AppendValue(nil, FloatValue(math.MaxFloat64)))),
-		item("c", math.MaxUint64-1, 1, 2, string(AppendValue(nil, StringValue("é")))), leafItem("é", BytesValue([]byte{0xff})),
+		item("a", 300, 0, 1, string(Internals.AppendValue(nil, IntValue(-70_000)))), item("b", 1, 200, 130, string(Internals.AppendValue(nil, FloatValue(math.MaxFloat64)))),
+		item("c", math.MaxUint64-1, 1, 2, string(Internals.AppendValue(nil, StringValue("é")))), leafItem("é", BytesValue([]byte{0xff})),
 	}
 	return parentItem("", tagObject,
 		parentItem("a", tagObject, fields...), parentItem("b", tagObject, fields...), parentItem("c", tagObject, fields[0], fields[3], fields[4]),

@@ -300,7 +300,7 @@ func TestWorkersDecodeTheSameTree(t *testing.T) {
 	must(t, e.Tree().Encode(&encoded))
 	for _, missing := range []int{0, 1} {
 		workers := new(countingWorkers)
-		got, err := DecodeWith(bytes.NewReader(encoded.Bytes()[:encoded.Len()-missing]), workers)
+		got, err := Internals.DecodeWith(bytes.NewReader(encoded.Bytes()[:encoded.Len()-missing]), workers)
 		if workers.given != 3 || workers.working != 0 {
 			t.Errorf("%d bytes missing: %d of %d are at work", missing, workers.working, workers.given)
 		}
@@ -324,7 +324,7 @@ func TestLargeValuesAreHashedWhileTheyAreRead(t *testing.T) {
 	var encoded bytes.Buffer
 	must(t, want.Encode(&encoded))
 	workers := new(countingWorkers)
-	got, err := DecodeWith(&encoded, workers)
+	got, err := Internals.DecodeWith(&encoded, workers)
 	must(t, err)
 	if workers.given != 2 || got.Digest() != want.Digest() {
 		t.Errorf("%d batches and digest %v, want 2 and %v", workers.given, got.Digest(), want.Digest())

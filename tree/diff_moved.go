@@ -2,9 +2,7 @@ package tree
 
 // ElementsMoved reports whether two versions of an array differ by more than edits in place, or than elements
 // that were added or removed at the end.
-//
-// It is exported for gstate's own packages.
-func ElementsMoved(old, next Item) bool {
+func (internals) ElementsMoved(old, next Item) bool {
 	var key string
 	var first Change
 	for change := range DiffValues(old, next, nil) {
@@ -24,7 +22,7 @@ func ElementsMoved(old, next Item) bool {
 			return true
 		case !first.Old.Exists():
 			first = Change{Old: a, New: b}
-		case HaveEqualValues(a, first.New) || HaveEqualValues(b, first.Old):
+		case Internals.HaveEqualValues(a, first.New) || Internals.HaveEqualValues(b, first.Old):
 			return true
 		}
 	}
@@ -32,9 +30,7 @@ func ElementsMoved(old, next Item) bool {
 }
 
 // HaveEqualValues reports whether [DiffValues] finds no difference between two items.
-//
-// It is exported for gstate's own packages.
-func HaveEqualValues(a, b Item) bool {
+func (internals) HaveEqualValues(a, b Item) bool {
 	for range DiffValues(a, b, nil) {
 		return false
 	}

@@ -34,10 +34,8 @@
 //
 // # What only gstate uses
 //
-// A name whose comment says "It is exported for gstate's own packages" serves packages fsm and
-// cluster, and so do the methods of such a type. Those names include the journal of an Edit ([Write],
-// [EncodedWrite]), the [Matcher] that finds the queries which a write affects, and the Append, Consume
-// and Skip functions of the binary encoding.
+// [Internals], and each other name whose comment says "It is exported for gstate's own packages", serves
+// packages fsm and cluster. The same holds for the methods of such a type.
 //
 // # Guarantees
 //

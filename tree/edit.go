@@ -17,8 +17,7 @@ import (
 // type [*PathError]. In addition to the errors that each method lists, they wrap
 // [ErrInvalid] or [ErrTooLarge] if the path or value fails validation.
 //
-// An Edit is not safe for concurrent use. It retains the key strings of the paths
-// it is given, and the Path slices too if [Edit.KeepJournal] was called.
+// An Edit is not safe for concurrent use. It retains the key strings of the paths that it is given.
 type Edit struct {
 	owner     *owner
 	root      *record
@@ -146,12 +145,10 @@ func (e *Edit) Commit() (revision uint64, changed bool) {
 }
 
 // PackOnlyLeaves makes the draft keep an array or object that it modifies out of its parent's packed
-// storage (see [Item.PackingSaves]). Writes to a small tree that changes all the time are then faster. No
+// storage (see Internals.PackingSaves). Writes to a small tree that changes all the time are then faster. No
 // content, revision or digest changes, but [Item.Memory] then depends on how the tree was written, so use
-// [Item.UnpackedMemory] for it.
-//
-// It is exported for gstate's own packages.
-func (e *Edit) PackOnlyLeaves() { e.owner.flat = true }
+// Internals.UnpackedMemory for it.
+func (internals) PackOnlyLeaves(e *Edit) { e.owner.flat = true }
 
 // Revision returns the revision of the last committed change.
 func (e *Edit) Revision() uint64 { return e.revision }
@@ -166,8 +163,6 @@ func (e *Edit) Get(p Path) (Item, bool) { return e.root.itemAt(p) }
 func (e *Edit) Eval(q Query) (Value, bool) { return q.eval(e.root) }
 
 // Mark is a savepoint of an [Edit]. See [Edit.Mark] and [Edit.Rollback].
-//
-// It is exported for gstate's own packages.
 type Mark struct {
 	journaling   bool
 	journalBytes int64
@@ -179,8 +174,6 @@ type Mark struct {
 
 // Mark returns a savepoint for the draft's current state. It takes constant time,
 // but items written before the mark are copied when they are next modified.
-//
-// It is exported for gstate's own packages.
 func (e *Edit) Mark() Mark {
 	e.owner = new(*e.owner)
 	return Mark{root: e.root, revision: e.revision, changed: e.changed, journal: e.journal, journaling: e.journaling, journalBytes: e.journalBytes}
@@ -193,8 +186,6 @@ func (m Mark) Get(p Path) (Item, bool) { return m.root.itemAt(p) }
 // Rollback returns the draft to the savepoint m, undoing operations, commits and
 // revisions. The mark must come from the same draft. Marks may be used any number
 // of times and in any order.
-//
-// It is exported for gstate's own packages.
 func (e *Edit) Rollback(m Mark) {
 	e.root, e.revision, e.changed = m.root, m.revision, m.changed
 	e.rollbackJournal(m)

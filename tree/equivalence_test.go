@@ -32,8 +32,8 @@ func TestEquivalenceAgreesWithItsKeys(t *testing.T) {
 				for _, given := range other {
 					v, err := ParseJSON([]byte(given))
 					must(t, err)
-					key := v.AppendEquivalenceKey(nil)
-					_, found := item.FindEquivalent(map[string]bool{string(key): true}, len(key), nil)
+					key := Internals.AppendEquivalenceKey(v, nil)
+					_, found := Internals.FindEquivalent(item, map[string]bool{string(key): true}, len(key), nil)
 					if got := item.Equivalent(v); got != (i == j) || found != got {
 						t.Errorf("%s and %s: equivalent %t, same key %t", stored, given, got, found)
 					}

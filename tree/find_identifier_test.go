@@ -60,7 +60,7 @@ func checkLiveOrder[V any](t *testing.T, random func(*rand.Rand) V, compare func
 	r, ids, tr := rand.New(rand.NewPCG(1, 1)), map[string]V{}, New()
 	least := random(r)
 	search := Search{Where: Field("total").AtLeast(least), OrderBy: "total", Descending: true}
-	query, err := SearchQueryFor[holding[V]](ChildrenOf(hooksPath), search)
+	query, err := Internals.SearchQueryFor[holding[V]](Internals.ChildrenOf(hooksPath), search)
 	must(t, err)
 	result := query.Result(tr)
 	for range 60 {
@@ -110,7 +110,7 @@ func TestALiveListRefusesAnIdentifierWithAnotherOrder(t *testing.T) {
 		Time   timeID
 	}
 	for _, field := range []string{"Signed", "Time"} {
-		_, err := SearchQueryFor[entry](ChildrenOf(hooksPath), Search{OrderBy: field})
+		_, err := Internals.SearchQueryFor[entry](Internals.ChildrenOf(hooksPath), Search{OrderBy: field})
 		if !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: got %v, want ErrInvalid", field, err)
 		}

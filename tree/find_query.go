@@ -5,12 +5,10 @@ import (
 	"reflect"
 )
 
-// QueryFor returns the query for an object of the entries of g that [FindInGroup] would select with where.
+// QueryFor returns the query for an object of the entries of g that Internals.FindInGroup would select with where.
 // It omits the fields that T ignores. The keys are relative to [Group.Root]. It fails if Find would reject the
 // condition for an item without children, or if only T can evaluate it.
-//
-// It is exported for gstate's own packages.
-func QueryFor[T any](g Group, where Condition) (Query, error) {
+func (internals) QueryFor[T any](g Group, where Condition) (Query, error) {
 	return queryFor(reflect.TypeFor[T](), g, where)
 }
 

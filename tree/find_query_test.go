@@ -46,7 +46,7 @@ func TestFieldAtTakesKeysLiterally(t *testing.T) {
 	state := treeOfRooms(t, rooms)
 	for _, name := range names {
 		member := FieldAt("members", name).Equals(true)
-		typed, err := QueryFor[queriedRoom](ChildrenOf(Path{"rooms"}), member)
+		typed, err := Internals.QueryFor[queriedRoom](Internals.ChildrenOf(Path{"rooms"}), member)
 		if got := keysOfResult(typed, state); err != nil || !slices.Equal(got, []string{name}) {
 			t.Errorf("%q selects %q, error %v", name, got, err)
 		}
@@ -57,7 +57,7 @@ func TestFieldAtTakesKeysLiterally(t *testing.T) {
 	}
 	for _, name := range []string{"_", "#", "\xff", strings.Repeat("x", MaxKeyBytes+1)} {
 		member := FieldAt("members", name).Equals(true)
-		_, typed := QueryFor[queriedRoom](ChildrenOf(Path{"rooms"}), member)
+		_, typed := Internals.QueryFor[queriedRoom](Internals.ChildrenOf(Path{"rooms"}), member)
 		_, untyped := Subtree(Path{"rooms"}).Select(Each(Whole()).Where(member))
 		if !errors.Is(typed, ErrInvalid) || untyped == nil {
 			t.Errorf("%.10q gives the errors %v and %v", name, typed, untyped)
@@ -81,13 +81,13 @@ func TestQueryForSelectsWhatFindSelects(t *testing.T) {
 		for _, item := range page {
 			want = append(want, item.Key())
 		}
-		query, err := QueryFor[queriedRoom](ChildrenOf(Path{"rooms"}), where)
+		query, err := Internals.QueryFor[queriedRoom](Internals.ChildrenOf(Path{"rooms"}), where)
 		if got := keysOfResult(query, state); errors.Join(findErr, err) != nil || !slices.Equal(got, want) {
 			t.Errorf("condition %d selects %q, want %q; error %v", i, got, want, errors.Join(findErr, err))
 		}
 	}
 	for i, where := range []Condition{Field("onwer").Equals("anna"), owner.Equals(1), Field("idle").Above(time.Second), Not(Field("idle").Above(time.Second))} {
-		if query, err := QueryFor[queriedRoom](ChildrenOf(Path{"rooms"}), where); !errors.Is(err, ErrInvalid) {
+		if query, err := Internals.QueryFor[queriedRoom](Internals.ChildrenOf(Path{"rooms"}), where); !errors.Is(err, ErrInvalid) {
 			t.Errorf("invalid condition %d gives %v, error %v", i, query, err)
 		}
 	}
@@ -104,11 +104,11 @@ func TestQueryForAGroup(t *testing.T) {
 		"*.a.members":       {"rooms.a.members.anna"},
 		`rooms."*".members`: {"cleo"},
 	} {
-		g, err := ParseGroup(pattern)
+		g, err := Internals.ParseGroup(pattern)
 		if err != nil {
 			t.Fatal(err)
 		}
-		query, err := QueryFor[bool](g, Field("").Equals(true))
+		query, err := Internals.QueryFor[bool](g, Field("").Equals(true))
 		got := keysOfResult(query, state)
 		slices.Sort(got)
 		slices.Sort(want)
@@ -117,8 +117,8 @@ func TestQueryForAGroup(t *testing.T) {
 		}
 	}
 	// A query would compare the key without the group's root, and so select other entries than Find.
-	g, _ := ParseGroup("rooms.*.members")
-	if query, err := QueryFor[bool](g, Field("$key").Differs("rooms.a.members.anna")); !errors.Is(err, ErrInvalid) {
+	g, _ := Internals.ParseGroup("rooms.*.members")
+	if query, err := Internals.QueryFor[bool](g, Field("$key").Differs("rooms.a.members.anna")); !errors.Is(err, ErrInvalid) {
 		t.Errorf("a condition on $key gives %v, error %v", query, err)
 	}
 }

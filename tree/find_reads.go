@@ -12,9 +12,7 @@ import (
 //
 // The query can select more children than the page has. It omits the tests that only T can evaluate, such as those
 // that need a Compare method. FindReads takes as long as Find.
-//
-// It is exported for gstate's own packages.
-func FindReads[T any](t *Tree, p Path, search Search, indexes ...Index) (query Query, subtrees []Path) {
+func (internals) FindReads[T any](t *Tree, p Path, search Search, indexes ...Index) (query Query, subtrees []Path) {
 	return findReads(reflect.TypeFor[T](), t, p, search, indexes)
 }
 

@@ -47,7 +47,7 @@ func TestResultOfFindReadsDeterminesThePage(t *testing.T) {
 			}
 			return text
 		}
-		query, subtrees := FindReads[hook](tr, hooksPath, search)
+		query, subtrees := Internals.FindReads[hook](tr, hooksPath, search)
 		if len(subtrees) > 0 {
 			t.Fatalf("seed %d: %+v depends on all of %v", seed, search, subtrees)
 		}

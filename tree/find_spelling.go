@@ -200,14 +200,10 @@ func (s *selection) meetsRespelled(e *evaluation, r *record) bool {
 }
 
 // ReadsAnyCase reports whether the filter or order of q reads the keys of a Go type, in whatever case they are stored.
-//
-// It is exported for gstate's own packages.
-func (q Query) ReadsAnyCase() bool { return q.shape != nil && q.shape.selection.hasSpelling() }
+func (internals) ReadsAnyCase(q Query) bool { return q.shape != nil && q.shape.selection.hasSpelling() }
 
-// Respelled reports whether the filter or order of a query from [QueryFor] reads a field that an entry of t has in another
-// case. The result of [Query.Untyped] then does not determine that of q.
-//
-// It is exported for gstate's own packages.
-func (q Query) Respelled(t *Tree) bool {
+// Respelled reports whether the filter or order of a query from Internals.QueryFor reads a field that an entry of t has in another
+// case. The result of Internals.Untyped then does not determine that of q.
+func (internals) Respelled(q Query, t *Tree) bool {
 	return q.shape != nil && q.shape.selection.meetsRespelled(&evaluation{root: t.root}, t.root.descend(q.at))
 }

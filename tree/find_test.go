@@ -292,7 +292,7 @@ func TestEveryPageOfFindVisitsFewChildren(t *testing.T) {
 	}
 	q := query(t, `{"hooks":{"_":"$key","order":{"desc":"$key"},"limit":20}}`)
 	must(t, q.Evaluate(t.Context(), tr, 100).Err())
-	if _, _, err := edit.EvalBounded(q, new(3000)); !errors.Is(err, ErrTooLarge) {
+	if _, _, err := Internals.EvalBounded(edit, q, new(3000)); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("the state machine must count every child: %v", err)
 	}
 }

@@ -17,9 +17,7 @@ type Tuple struct {
 
 // TupleOf returns the tuple of the fields of typ with the given names, in the syntax of [Field]. The error wraps [ErrInvalid]
 // if there is no name, if one is "$key", or if typ is not known to store a field. It wraps [ErrTooLarge] for an oversized name.
-//
-// It is exported for gstate's own packages.
-func TupleOf(typ reflect.Type, names ...string) (Tuple, error) {
+func (internals) TupleOf(typ reflect.Type, names ...string) (Tuple, error) {
 	if len(names) == 0 {
 		return Tuple{}, fmt.Errorf("expected at least one field: %w", ErrInvalid)
 	}

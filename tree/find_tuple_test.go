@@ -75,7 +75,7 @@ func TestTupleSelectsRecordsWithTheSameFields(t *testing.T) {
 		{[]string{"owner.name", "name"}, `{"name":"a","owner":{"name":"b"}}`, `{"name":"b","owner":{"name":"a"}}`, differs},
 		{[]string{"owner.name", "name"}, `{"name":"a"}`, `{"name":"a"}`, exempt},
 	} {
-		tuple, err := tree.TupleOf(reflect.TypeFor[tupleRecord](), test.fields...)
+		tuple, err := tree.Internals.TupleOf(reflect.TypeFor[tupleRecord](), test.fields...)
 		written, _ := tree.ParseJSON([]byte(test.written))
 		stored, _ := tree.ParseJSON([]byte(test.stored))
 		edit := tree.New().Edit()
@@ -127,7 +127,7 @@ func TestTupleRefusesWhatItCannotCompare(t *testing.T) {
 			t.Fatal(err)
 		}
 		applies := false
-		tuple, err := tree.TupleOf(test.typ, test.fields...)
+		tuple, err := tree.Internals.TupleOf(test.typ, test.fields...)
 		if err == nil {
 			_, applies, err = tuple.Matching(value)
 		}

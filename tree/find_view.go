@@ -15,12 +15,10 @@ const selectTyped = "typed"
 var errOnlyInProcess = fmt.Errorf("a query from SearchQuery or CountQuery works only in the process that has made it, as in a watch or a feed; "+
 	"use Map.Query in a condition or a request, and Map.FindIn in a transaction: %w", ErrInvalid)
 
-// SearchQueryFor returns the query for the page that [FindInGroup] would return, as a list of rows. A row is an object with
+// SearchQueryFor returns the query for the page that Internals.FindInGroup would return, as a list of rows. A row is an object with
 // the entry's "key", its "value" without the fields that T ignores and, if there is a limit, the "cursor" of what follows it.
 // SearchQueryFor fails if Find could reject the search for some children, or needs a comparison method of a type other than an identifier.
-//
-// It is exported for gstate's own packages.
-func SearchQueryFor[T any](g Group, search Search) (Query, error) {
+func (internals) SearchQueryFor[T any](g Group, search Search) (Query, error) {
 	return searchQueryFor(reflect.TypeFor[T](), g, search)
 }
 
@@ -37,11 +35,9 @@ func searchQueryFor(typ reflect.Type, g Group, search Search) (Query, error) {
 	return Query{at: g.at, shape: setWidth(&shape{form: formEach, each: of.typedShape(), selection: s})}, nil
 }
 
-// CountQueryFor returns the query for the number of entries that [FindInGroup] would select with where. It fails as
-// [SearchQueryFor] does.
-//
-// It is exported for gstate's own packages.
-func CountQueryFor[T any](g Group, where Condition) (Query, error) {
+// CountQueryFor returns the query for the number of entries that Internals.FindInGroup would select with where. It fails as
+// Internals.SearchQueryFor does.
+func (internals) CountQueryFor[T any](g Group, where Condition) (Query, error) {
 	return countQueryFor(reflect.TypeFor[T](), g, where)
 }
 
@@ -98,11 +94,9 @@ func (s *selection) isTyped() bool { return s != nil && s.typed != nil }
 // onlyInProcess reports whether the JSON of q does not describe it.
 func (q Query) onlyInProcess() bool { return q.shape != nil && q.shape.selection.isTyped() }
 
-// CheckPortable returns an error that wraps [ErrInvalid] if q comes from [SearchQueryFor] or [CountQueryFor], so that
+// CheckPortable returns an error that wraps [ErrInvalid] if q comes from Internals.SearchQueryFor or Internals.CountQueryFor, so that
 // it cannot be logged or sent.
-//
-// It is exported for gstate's own packages.
-func (q Query) CheckPortable() error {
+func (internals) CheckPortable(q Query) error {
 	if q.onlyInProcess() {
 		return errOnlyInProcess
 	}

@@ -59,7 +59,7 @@ func (v viewTrial) write(n int) *Tree {
 
 // rows returns what the query of search must return, computed with Find.
 func (v viewTrial) rows(tr *Tree, search Search) Value {
-	page, next, err := FindInGroup[hook](tr, v.group, search)
+	page, next, err := Internals.FindInGroup[hook](tr, v.group, search)
 	must(v.T, err)
 	var rows []Value
 	for i, item := range page {
@@ -73,7 +73,7 @@ func (v viewTrial) rows(tr *Tree, search Search) Value {
 		if search.Limit > 0 {
 			shorter := search
 			shorter.Limit = i + 1
-			_, cursor, err := FindInGroup[hook](tr, v.group, shorter)
+			_, cursor, err := Internals.FindInGroup[hook](tr, v.group, shorter)
 			must(v.T, err)
 			if i == len(page)-1 && next == "" {
 				cursor = v.finalCursor(tr, search, i)
@@ -87,7 +87,7 @@ func (v viewTrial) rows(tr *Tree, search Search) Value {
 
 // finalCursor returns the cursor of the last match, for which Find has none, after checking that nothing follows it.
 func (v viewTrial) finalCursor(tr *Tree, search Search, position int) string {
-	q, err := SearchQueryFor[hook](v.group, search)
+	q, err := Internals.SearchQueryFor[hook](v.group, search)
 	must(v.T, err)
 	rows, _ := q.Eval(tr)
 	if rows.Len() <= position {
@@ -95,7 +95,7 @@ func (v viewTrial) finalCursor(tr *Tree, search Search, position int) string {
 	}
 	cursor, _ := rows.elements()[position].Get("cursor")
 	search.After = cursor.Str()
-	rest, _, err := FindInGroup[hook](tr, v.group, search)
+	rest, _, err := Internals.FindInGroup[hook](tr, v.group, search)
 	if err != nil || len(rest) > 0 {
 		v.Fatalf("%+v: %d entries follow the last row, error %v", search, len(rest), err)
 	}
@@ -105,11 +105,11 @@ func (v viewTrial) finalCursor(tr *Tree, search Search, position int) string {
 // follow checks every way to evaluate q against want, through a series of changes.
 func (v viewTrial) follow(q Query, index Query, want func(*Tree) Value) {
 	var orders []*Order
-	shared := q.Share(func(o *Order) *Order {
+	shared := Internals.ShareOrder(q, func(o *Order) *Order {
 		orders = append(orders, o)
 		return o
 	})
-	tr, route := v.edit.Tree(), RouteOf(q)
+	tr, route := v.edit.Tree(), Internals.RouteOf(q)
 	own, sharing := q.Result(tr), shared.Result(tr)
 	var slice *Slice
 	var routed *Result
@@ -127,7 +127,7 @@ func (v viewTrial) follow(q Query, index Query, want func(*Tree) Value) {
 		wanted := want(tr)
 		check := func(way string, got Value, _ bool) {
 			if !got.Equal(wanted) {
-				v.Fatalf("step %d, %s of %s:\ngot  %s\nwant %s", step, way, q.Key(), got, wanted)
+				v.Fatalf("step %d, %s of %s:\ngot  %s\nwant %s", step, way, Internals.QueryKey(q), got, wanted)
 			}
 		}
 		checkResult := func(way string, r *Result) {
@@ -151,42 +151,42 @@ func (v viewTrial) follow(q Query, index Query, want func(*Tree) Value) {
 			var text bytes.Buffer
 			_, err := writer.WriteTo(&text)
 			if err != nil || text.String() != wanted.String() {
-				v.Fatalf("step %d, %T of %s wrote %s, error %v; want %s", step, writer, q.Key(), &text, err, wanted)
+				v.Fatalf("step %d, %T of %s wrote %s, error %v; want %s", step, writer, Internals.QueryKey(q), &text, err, wanted)
 			}
 		}
 		if own.Equal(was) != before.Equal(wanted) || !v.links && own.full != nil {
-			v.Fatalf("step %d of %s: Equal is %t, incremental is %t", step, q.Key(), own.Equal(was), own.full == nil)
+			v.Fatalf("step %d of %s: Equal is %t, incremental is %t", step, Internals.QueryKey(q), own.Equal(was), own.full == nil)
 		}
 	}
 }
 
 func TestSearchAndCountQueriesAgreeWithFind(t *testing.T) {
-	pattern, err := ParseGroup("hooks.*.of")
+	pattern, err := Internals.ParseGroup("hooks.*.of")
 	must(t, err)
 	for seed := range uint64(tier.Pick(60, 1500)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
-			v := viewTrial{t, r, drawn(r, ChildrenOf(hooksPath), pattern), New().Edit(), r.IntN(5) == 0}
+			v := viewTrial{t, r, drawn(r, Internals.ChildrenOf(hooksPath), pattern), New().Edit(), r.IntN(5) == 0}
 			must(t, v.edit.Set(Path{"owner"}, StringValue("b")))
 			v.write(drawn(r, 8, 60))
 			for range 5 {
 				a, b := drawn(r, hookFields[0], drawn(r, hookFields...)), drawn(r, hookFields...)
 				where, _ := randomFilter(r, []hookField{a, b}, r.IntN(3))
 				search := Search{Where: where, OrderBy: drawn(r, a.name, b.name, ""), Descending: r.IntN(2) == 0, Limit: 1 + r.IntN(4)}
-				_, next, err := FindInGroup[hook](v.edit.Tree(), v.group, search)
+				_, next, err := Internals.FindInGroup[hook](v.edit.Tree(), v.group, search)
 				must(t, err)
 				search.After, search.Limit = drawn(r, "", next), drawn(r, 0, 1, 3, 7)
-				index, err := GroupIndexQueryFor[hook](v.group, a.name)
+				index, err := Internals.GroupIndexQueryFor[hook](v.group, a.name)
 				must(t, err)
 
-				q, err := SearchQueryFor[hook](v.group, search)
+				q, err := Internals.SearchQueryFor[hook](v.group, search)
 				must(t, err)
 				v.follow(q, index, func(tr *Tree) Value { return v.rows(tr, search) })
 
-				q, err = CountQueryFor[hook](v.group, where)
+				q, err = Internals.CountQueryFor[hook](v.group, where)
 				must(t, err)
 				v.follow(q, index, func(tr *Tree) Value {
-					all, _, err := FindInGroup[hook](tr, v.group, Search{Where: where})
+					all, _, err := Internals.FindInGroup[hook](tr, v.group, Search{Where: where})
 					must(t, err)
 					return IntValue(int64(len(all)))
 				})
@@ -197,7 +197,7 @@ func TestSearchAndCountQueriesAgreeWithFind(t *testing.T) {
 
 func hookQuery(t *testing.T, search Search) Query {
 	t.Helper()
-	q, err := SearchQueryFor[hook](ChildrenOf(hooksPath), search)
+	q, err := Internals.SearchQueryFor[hook](Internals.ChildrenOf(hooksPath), search)
 	must(t, err)
 	return q
 }
@@ -262,7 +262,7 @@ func TestSearchQueryRefusesWhatOnlyFindCanDo(t *testing.T) {
 		"cursor is damaged":   {After: "x"},
 		"is negative":         {Limit: -1},
 	} {
-		_, err := SearchQueryFor[entry](ChildrenOf(hooksPath), search)
+		_, err := Internals.SearchQueryFor[entry](Internals.ChildrenOf(hooksPath), search)
 		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v, want %s", search, err, want)
 		}
@@ -288,52 +288,52 @@ func TestKeysTellSearchQueriesApart(t *testing.T) {
 		add := func(q Query, err error) {
 			must(t, err)
 			if ofOrders {
-				q.Share(func(o *Order) *Order {
+				Internals.ShareOrder(q, func(o *Order) *Order {
 					q = o.Query()
 					return o
 				})
 			}
-			if seen[q.Key()] {
-				t.Errorf("two queries have the key %s", q.Key())
+			if seen[Internals.QueryKey(q)] {
+				t.Errorf("two queries have the key %s", Internals.QueryKey(q))
 			}
-			seen[q.Key()] = true
+			seen[Internals.QueryKey(q)] = true
 		}
-		g := ChildrenOf(hooksPath)
-		add(SearchQueryFor[hook](g, Search{Limit: 1}))
-		add(SearchQueryFor[hook](g, Search{Limit: 1, Descending: true}))
-		add(SearchQueryFor[hook](g, Search{Limit: 1, OrderBy: "size"}))
+		g := Internals.ChildrenOf(hooksPath)
+		add(Internals.SearchQueryFor[hook](g, Search{Limit: 1}))
+		add(Internals.SearchQueryFor[hook](g, Search{Limit: 1, Descending: true}))
+		add(Internals.SearchQueryFor[hook](g, Search{Limit: 1, OrderBy: "size"}))
 		add(Subtree(hooksPath).Select(Keys().OrderBy("size").Limit(1)))
-		add(SearchQueryFor[time.Duration](g, Search{Limit: 1, Where: Field("").Above(1)}))
-		add(SearchQueryFor[int64](g, Search{Limit: 1, Where: Field("").Above(1)}))
-		add(SearchQueryFor[any](g, Search{Limit: 1, Where: Field("").Above(1)}))
+		add(Internals.SearchQueryFor[time.Duration](g, Search{Limit: 1, Where: Field("").Above(1)}))
+		add(Internals.SearchQueryFor[int64](g, Search{Limit: 1, Where: Field("").Above(1)}))
+		add(Internals.SearchQueryFor[any](g, Search{Limit: 1, Where: Field("").Above(1)}))
 	}
 	search := Search{Where: Field("tenant").In("a", "b"), OrderBy: "every", Limit: 5}
 	first, second := hookQuery(t, search), hookQuery(t, search)
-	if first.Key() != second.Key() {
-		t.Errorf("equal searches have the keys %s and %s", first.Key(), second.Key())
+	if Internals.QueryKey(first) != Internals.QueryKey(second) {
+		t.Errorf("equal searches have the keys %s and %s", Internals.QueryKey(first), Internals.QueryKey(second))
 	}
 }
 
 func TestInWithASliceIsRoutedLikeItsElements(t *testing.T) {
-	g := ChildrenOf(hooksPath)
+	g := Internals.ChildrenOf(hooksPath)
 	for name, routeOf := range map[string]func(Condition) (*Route, error){
 		"Select": func(c Condition) (*Route, error) {
 			q, err := Subtree(hooksPath).Select(Each(Whole()).Where(c))
-			return RouteOf(q), err
+			return Internals.RouteOf(q), err
 		},
 		"Query": func(c Condition) (*Route, error) {
-			q, err := QueryFor[hook](g, c)
-			return RouteOf(q), err
+			q, err := Internals.QueryFor[hook](g, c)
+			return Internals.RouteOf(q), err
 		},
 		"SearchQuery": func(c Condition) (*Route, error) {
-			q, err := SearchQueryFor[hook](g, Search{Where: c, OrderBy: "created", Limit: 20})
-			return RouteOf(q), err
+			q, err := Internals.SearchQueryFor[hook](g, Search{Where: c, OrderBy: "created", Limit: 20})
+			return Internals.RouteOf(q), err
 		},
 		"CountQuery": func(c Condition) (*Route, error) {
-			q, err := CountQueryFor[hook](g, c)
-			return RouteOf(q), err
+			q, err := Internals.CountQueryFor[hook](g, c)
+			return Internals.RouteOf(q), err
 		},
-		"WatchWhere": func(c Condition) (*Route, error) { return RouteFor[hook](g, c), nil },
+		"WatchWhere": func(c Condition) (*Route, error) { return Internals.RouteFor[hook](g, c), nil },
 	} {
 		want, err := routeOf(Field("tenant").In("a", "b"))
 		must(t, err)
@@ -348,7 +348,7 @@ func TestInWithASliceIsRoutedLikeItsElements(t *testing.T) {
 }
 
 func TestRowsWithEqualValuesDifferByKey(t *testing.T) {
-	q, err := SearchQueryFor[int](ChildrenOf(hooksPath), Search{Limit: 1})
+	q, err := Internals.SearchQueryFor[int](Internals.ChildrenOf(hooksPath), Search{Limit: 1})
 	must(t, err)
 	edit := New().Edit()
 	must(t, edit.Set(hooksPath.Child("b"), IntValue(1)))

@@ -10,7 +10,7 @@ import (
 // Group is the children of all items that match a pattern, such as the apps of all tenants in tenants.*.apps.
 // It is immutable. It is exported for gstate's own packages; a service uses cluster.Group.
 //
-// The key of an entry is the text of its whole path, except in a Group from [ChildrenOf].
+// The key of an entry is the text of its whole path, except in a Group from Internals.ChildrenOf.
 type Group struct {
 	// at is the part of the pattern before its first wildcard. match leads from there to the entries, and is nil for
 	// the children of at.
@@ -22,8 +22,7 @@ type Group struct {
 }
 
 // ParseGroup parses a path in which each unquoted * matches one key. The error wraps [ErrInvalid] or [ErrTooLarge].
-// It is exported for gstate's own packages.
-func ParseGroup(text string) (Group, error) {
+func (internals) ParseGroup(text string) (Group, error) {
 	if text == "" {
 		return Group{}, fmt.Errorf("the pattern is empty; expected one such as tenants.*.apps: %w", ErrInvalid)
 	}
@@ -48,8 +47,7 @@ func ParseGroup(text string) (Group, error) {
 }
 
 // ChildrenOf returns the children of the item at p as a Group whose keys are those of the children. It copies p.
-// It is exported for gstate's own packages.
-func ChildrenOf(p Path) Group { return Group{at: slices.Clone(p), text: p.String()} }
+func (internals) ChildrenOf(p Path) Group { return Group{at: slices.Clone(p), text: p.String()} }
 
 // String returns the pattern of the entries' parents.
 func (g Group) String() string { return g.text }
@@ -109,17 +107,17 @@ func (g Group) diff(old, new Item, listRecreated bool) iter.Seq[ChildChange] {
 	}
 }
 
-// Key returns the key of an entry that [FindInGroup] has returned.
+// Key returns the key of an entry that Internals.FindInGroup has returned.
 func (g Group) Key(found Item) string { return g.prefix + found.Key() }
 
 // FindInGroup is like [Find] for the entries of g, whose key order is the order of their paths. It is exported for
 // gstate's own packages.
-func FindInGroup[T any](t *Tree, g Group, search Search, indexes ...Index) (page []Item, next string, err error) {
+func (internals) FindInGroup[T any](t *Tree, g Group, search Search, indexes ...Index) (page []Item, next string, err error) {
 	return search.run(&evaluation{root: t.root}, planOf(reflect.TypeFor[T]()), g, indexes)
 }
 
 // GroupIndexQueryFor is like [IndexQueryFor] for the entries of g. It is exported for gstate's own packages.
-func GroupIndexQueryFor[T any](g Group, fields ...string) (Query, error) {
+func (internals) GroupIndexQueryFor[T any](g Group, fields ...string) (Query, error) {
 	query, err := IndexQueryFor[T](g.at, fields...)
 	if err == nil {
 		query.shape.selection.match = g.match
@@ -127,11 +125,10 @@ func GroupIndexQueryFor[T any](g Group, fields ...string) (Query, error) {
 	return query, err
 }
 
-// FilterFor returns a function that reports whether [FindInGroup] would select an item that [ChildChange.Items] has returned
+// FilterFor returns a function that reports whether Internals.FindInGroup would select an item that [ChildChange.Items] has returned
 // for g, except that it follows no links. root is the item at [Group.Root], against which the condition is checked as in
 // [Find]. The function is not safe for concurrent use, and fails only if a comparison method of T has panicked.
-// FilterFor is exported for gstate's own packages.
-func FilterFor[T any](g Group, where Condition, root Item) (func(entry Item) (bool, error), error) {
+func (internals) FilterFor[T any](g Group, where Condition, root Item) (func(entry Item) (bool, error), error) {
 	return filterFor(reflect.TypeFor[T](), g, where, root)
 }
 

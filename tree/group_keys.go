@@ -1,6 +1,6 @@
 package tree
 
-// Keys returns the pattern of a Group from [ParseGroup] as a path, in which each wildcard is the key "*".
+// Keys returns the pattern of a Group from Internals.ParseGroup as a path, in which each wildcard is the key "*".
 // Bit i of wildcards is set if key i is one.
 func (g Group) Keys() (keys Path, wildcards uint64) {
 	keys = g.Root()

@@ -9,10 +9,10 @@ import (
 
 // The oracle is a second tree that gets only the entries to keep.
 func TestOnlyIsTheResultOfATreeWithoutTheOtherEntries(t *testing.T) {
-	nested, err := ParseGroup("all.*.apps")
+	nested, err := Internals.ParseGroup("all.*.apps")
 	must(t, err)
 	isEven := func(entry Item) bool { n, _ := entry.Child("n"); return n.Value().Int()%2 == 0 }
-	for _, g := range []Group{ChildrenOf(Path{"all"}), nested} {
+	for _, g := range []Group{Internals.ChildrenOf(Path{"all"}), nested} {
 		r, query, entries := rand.New(rand.NewPCG(1, 2)), Subtree(g.Root()), map[string]int{}
 		all := treeOf(t, `{"all":{}}`)
 		wanted := query.Result(all)
@@ -56,7 +56,7 @@ func deltaTexts(deltas []Delta) (texts []string) {
 }
 
 func TestOnlyFindsNoEntriesInAnotherKindOfItem(t *testing.T) {
-	g := ChildrenOf(Path{"all"})
+	g := Internals.ChildrenOf(Path{"all"})
 	for _, stored := range []string{`[{"n":1}]`, `"text"`} {
 		only := g.Only(Subtree(g.Root()).Result(treeOf(t, `{"all":`+stored+`}`)), nil, func(Item) bool { return true })
 		if only.Item().Value().String() != "{}" {

@@ -20,11 +20,11 @@ type groupApp struct {
 
 func TestGroupKeysAndPatterns(t *testing.T) {
 	for _, text := range []string{"", "a.**", "a..b", "a.b*", strings.Repeat("*.", MaxDepth-1) + "*"} {
-		if _, err := ParseGroup(text); !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrTooLarge) {
+		if _, err := Internals.ParseGroup(text); !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrTooLarge) {
 			t.Errorf("pattern %q: %v", text, err)
 		}
 	}
-	g, err := ParseGroup(`tenants.*.apps`)
+	g, err := Internals.ParseGroup(`tenants.*.apps`)
 	must(t, err)
 	for key, valid := range map[string]bool{
 		`tenants.a.apps.b`: true, `tenants."a.b".apps."*"`: true,
@@ -48,7 +48,7 @@ func TestGroupPagesEqualASortedList(t *testing.T) {
 			return fmt.Sprint([]string{"", "k", "a.b", "k-"}[random.IntN(4)], random.IntN(n))
 		}
 		text := []string{"t.*.apps", "*.*.apps", "t.*.*", "t.k0.apps"}[seed%4]
-		g, err := ParseGroup(text)
+		g, err := Internals.ParseGroup(text)
 		must(t, err)
 		edit, apps := New().Edit(), map[string]entry{}
 		write := func(n int) *Tree {
@@ -69,7 +69,7 @@ func TestGroupPagesEqualASortedList(t *testing.T) {
 		indexed := write(400)
 		var indexes []Index
 		for _, fields := range [][]string{{"n"}, {"ready", "n"}} {
-			query, err := GroupIndexQueryFor[groupApp](g, fields...)
+			query, err := Internals.GroupIndexQueryFor[groupApp](g, fields...)
 			must(t, err)
 			indexes = append(indexes, IndexOf(query.Result(indexed), indexed))
 		}
@@ -94,7 +94,7 @@ func TestGroupPagesEqualASortedList(t *testing.T) {
 			for _, with := range [][]Index{nil, indexes} {
 				var got []string
 				for search := search; ; {
-					page, next, err := FindInGroup[groupApp](now, g, search, with...)
+					page, next, err := Internals.FindInGroup[groupApp](now, g, search, with...)
 					must(t, err)
 					for _, item := range page {
 						got = append(got, g.Key(item))
@@ -140,14 +140,14 @@ func TestCursorOfAPatternSeeksExceptInTheLog(t *testing.T) {
 
 func TestIndexOfAGroupBoundsAPage(t *testing.T) {
 	tr := appsTree(t, 5000)
-	g, err := ParseGroup("tenants.*.apps")
+	g, err := Internals.ParseGroup("tenants.*.apps")
 	must(t, err)
-	query, err := GroupIndexQueryFor[groupApp](g, "n")
+	query, err := Internals.GroupIndexQueryFor[groupApp](g, "n")
 	must(t, err)
 	index := IndexOf(query.Result(tr), tr)
 	for _, search := range []Search{{Where: Field("n").Equals(4900), Limit: 5}, {OrderBy: "n", Descending: true, Limit: 5}, {Where: Field("n").AtLeast(4990), Limit: 5}} {
 		allocations := testing.AllocsPerRun(1, func() {
-			if page, _, err := FindInGroup[groupApp](tr, g, search, index); err != nil || len(page) == 0 {
+			if page, _, err := Internals.FindInGroup[groupApp](tr, g, search, index); err != nil || len(page) == 0 {
 				t.Errorf("%+v: %d entries, error %v", search, len(page), err)
 			}
 		})
@@ -158,9 +158,9 @@ func TestIndexOfAGroupBoundsAPage(t *testing.T) {
 }
 
 func TestOnlyALinkInTheFieldDisablesTheIndexOfAGroup(t *testing.T) {
-	g, err := ParseGroup("tenants.*.apps")
+	g, err := Internals.ParseGroup("tenants.*.apps")
 	must(t, err)
-	query, err := GroupIndexQueryFor[groupApp](g, "n")
+	query, err := Internals.GroupIndexQueryFor[groupApp](g, "n")
 	must(t, err)
 	before := appsTree(t, 300)
 	for at, reached := range map[string]bool{
@@ -176,7 +176,7 @@ func TestOnlyALinkInTheFieldDisablesTheIndexOfAGroup(t *testing.T) {
 		if (index.record == nil) != reached {
 			t.Errorf("with a link at %s, the index is disabled: %v", at, !reached)
 		}
-		if page, _, err := FindInGroup[groupApp](now, g, Search{Where: Field("n").Equals(7)}, index); err != nil || len(page) != 1 {
+		if page, _, err := Internals.FindInGroup[groupApp](now, g, Search{Where: Field("n").Equals(7)}, index); err != nil || len(page) != 1 {
 			t.Errorf("with a link at %s: %d entries, error %v", at, len(page), err)
 		}
 	}

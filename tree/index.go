@@ -17,7 +17,7 @@ type Index struct {
 	record *record // parent of the indexed children
 	query  Query
 	state  *mapState
-	// only is the one selection that may use the index, or nil if any may; see [Query.ChooseIndexes].
+	// only is the one selection that may use the index, or nil if any may; see Internals.ChooseIndexes.
 	only *selection
 	// within is the path from the group's root to record, if the index of a Group serves one of its maps.
 	within Path

@@ -20,9 +20,7 @@ const seenMemory = 96
 
 // ChooseIndexes returns the indexes that [Query.Evaluate] can use for q: those of a collection that q filters or sorts at its
 // own path or in a named field below it. It calls all for the available indexes, at most once, and only if q has such a map.
-//
-// It is exported for gstate's own packages.
-func (q Query) ChooseIndexes(all func() []Index) (chosen []Index) {
+func (internals) ChooseIndexes(q Query, all func() []Index) (chosen []Index) {
 	if !q.shape.searches() {
 		return nil
 	}

@@ -55,14 +55,14 @@ func TestEvaluateWritesTheSameWithIndexes(t *testing.T) {
 				if e.left < 0 {
 					continue
 				}
-				work, indexes := MaxAfreshWork-e.left, q.ChooseIndexes(all)
+				work, indexes := MaxAfreshWork-e.left, Internals.ChooseIndexes(q, all)
 				want, got := written(t, q.Evaluate(t.Context(), tr, work)), q.Evaluate(t.Context(), tr, work, indexes...)
 				streamed := *got
 				streamed.built, streamed.indexes = false, derivedFor(tr, indexes)
 				if written(t, got) != want || written(t, &streamed) != want {
 					t.Fatalf("seed %d: %v of %v\nindexed  %s\nstreamed %s\nwant     %s", seed, q, tr.Root().Value(), written(t, got), written(t, &streamed), want)
 				}
-				if q.EvaluateMemory(tr, work, indexes...) < q.EvaluateMemory(tr, work) {
+				if Internals.EvaluateMemory(q, tr, work, indexes...) < Internals.EvaluateMemory(q, tr, work) {
 					t.Fatalf("seed %d: the indexes lower the memory bound of %v", seed, q)
 				}
 				helped += boolOrder(work > 0 && indexes != nil && q.Evaluate(t.Context(), tr, work/2, indexes...).Err() == nil)
@@ -110,7 +110,7 @@ func TestChooseIndexes(t *testing.T) {
 		{`{"a":1}`, 0, 0},
 	} {
 		asked := 0
-		chosen := query(t, test.query).ChooseIndexes(func() []Index { asked++; return all() })
+		chosen := Internals.ChooseIndexes(query(t, test.query), func() []Index { asked++; return all() })
 		if asked != test.asked || len(chosen) != test.chosen {
 			t.Errorf("%.60s asks %d times and chooses %d indexes, want %d and %d", test.query, asked, len(chosen), test.asked, test.chosen)
 		}
@@ -123,15 +123,15 @@ func TestEvaluateMemoryCoversTheUseOfAnIndex(t *testing.T) {
 	tr := numbered(t, records)
 	all := indexesOf(t, tr, Path{"a"}, []string{"n"})
 	q := query(t, `{"a":{"_":"$key","where":{"n":{"<":4900}}}}`)
-	indexes := q.ChooseIndexes(all)
+	indexes := Internals.ChooseIndexes(q, all)
 	base, probe := int64(liveHeap()), &heapProbe{Context: t.Context()}
 	must(t, q.Evaluate(probe, tr, records, indexes...).Err())
-	added := q.EvaluateMemory(tr, records, indexes...) - q.EvaluateMemory(tr, records)
+	added := Internals.EvaluateMemory(q, tr, records, indexes...) - Internals.EvaluateMemory(q, tr, records)
 	if heap := probe.peak - base; heap < 100<<10 || heap > added {
 		t.Errorf("the index adds %d bytes to the bound, and the evaluation takes %d", added, heap)
 	}
 	one := query(t, `{"a":{"_":1,"where":{"n":7}}}`)
-	added = one.EvaluateMemory(tr, records, one.ChooseIndexes(all)...) - one.EvaluateMemory(tr, records)
+	added = Internals.EvaluateMemory(one, tr, records, Internals.ChooseIndexes(one, all)...) - Internals.EvaluateMemory(one, tr, records)
 	if added > 4<<10 {
 		t.Errorf("the index adds %d bytes to the bound of a query with one match", added)
 	}

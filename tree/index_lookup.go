@@ -46,11 +46,9 @@ func (s *shape) eachSearch(root *record, p Path, visit func(p Path, r *record, w
 	visit(p, r, nil)
 }
 
-// Searched iterates over the paths of the items in t whose indexes q could use. If the second value is true, q could
+// SearchedPaths iterates over the paths of the items in t whose indexes q could use. If the second value is true, q could
 // use those of all their descendants too.
-//
-// It is exported for gstate's own packages.
-func (q Query) Searched(t *Tree) iter.Seq2[Path, bool] {
+func (internals) SearchedPaths(q Query, t *Tree) iter.Seq2[Path, bool] {
 	return func(yield func(Path, bool) bool) {
 		more := true
 		q.shape.eachSearch(t.root, q.at, func(p Path, _ *record, which *selection) { more = more && yield(p, which == nil) })

@@ -14,9 +14,7 @@ type IndexCache interface {
 }
 
 // WithCache returns x with a cache for its versions.
-//
-// It is exported for gstate's own packages.
-func (x Index) WithCache(cache IndexCache) Index {
+func (internals) WithCache(x Index, cache IndexCache) Index {
 	x.cache = cache
 	return x
 }
@@ -106,9 +104,7 @@ func (x Index) movesMemory(changes int, longest int64) int64 {
 // MemoryBeside estimates the heap that x, a version from an [IndexCache], does not share with the current version of its
 // index: its own entries, and the items of its tree that have been replaced. It takes time in proportion to the differences.
 // It returns false if x is not worth keeping any more.
-//
-// It is exported for gstate's own packages.
-func (x Index) MemoryBeside(current Index) (bytes int64, worthwhile bool) {
+func (internals) MemoryBeside(x Index, current Index) (bytes int64, worthwhile bool) {
 	if current.record == nil {
 		return 0, false
 	}
@@ -124,7 +120,7 @@ func (x Index) MemoryBeside(current Index) (bytes int64, worthwhile bool) {
 			return bytes + 2*min(int64(changes)*movedMemory, x.state.size.structure), true
 		}
 		if own != nil {
-			bytes += own.footprint(x.query.shape).structure + Item{rec: own.record}.UnpackedMemory()
+			bytes += own.footprint(x.query.shape).structure + Internals.UnpackedMemory(Item{rec: own.record})
 		}
 	}
 	return 0, false
@@ -136,7 +132,7 @@ func replacedMemory(was, is *record) (bytes int64) {
 		return 0
 	}
 	if is == nil || is.isLeaf() || !(Item{rec: was}).isPaged() {
-		return Item{rec: was}.UnpackedMemory()
+		return Internals.UnpackedMemory(Item{rec: was})
 	}
 	pairs(was, is, func(x, y *record) bool { bytes += recordMemory + replacedMemory(x, y); return true })
 	return bytes

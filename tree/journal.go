@@ -6,8 +6,8 @@ import (
 )
 
 // Write is a journal entry: one operation that modified an [Edit]. It can be
-// replayed with [Edit.Redo], matched against queries with [Matcher.Concerned], and
-// stored with [AppendWrite].
+// replayed with Internals.Redo, matched against queries with [Matcher.Concerned], and
+// stored with Internals.AppendWrite.
 //
 // It is exported for gstate's own packages.
 type Write struct {
@@ -87,54 +87,42 @@ const (
 	formOmitted                  // only the path is known
 )
 
-// KeepJournal makes the draft record its operations for [Edit.Journal]. Call it
+// KeepJournal makes the draft record its operations for Internals.Journal. Call it
 // before the first operation. The draft then retains the paths it is given, so the
 // caller must not modify them.
-//
-// It is exported for gstate's own packages.
-func (e *Edit) KeepJournal() { e.journaling = true }
+func (internals) KeepJournal(e *Edit) { e.journaling = true }
 
 // LimitJournal makes the draft discard its journal and stop recording as soon as
-// [Edit.JournalBytes] exceeds limit. A rollback to an earlier mark undoes that too.
-//
-// It is exported for gstate's own packages.
-func (e *Edit) LimitJournal(limit int64) { e.journalLimit = limit }
+// Internals.JournalBytes exceeds limit. A rollback to an earlier mark undoes that too.
+func (internals) LimitJournal(e *Edit, limit int64) { e.journalLimit = limit }
 
 // JournalBytes estimates the memory that the journal adds to that of the trees before and after
 // it: the values written, and the intermediate states of items that were written repeatedly.
-//
-// It is exported for gstate's own packages.
-func (e *Edit) JournalBytes() int64 { return e.journalBytes }
+func (internals) JournalBytes(e *Edit) int64 { return e.journalBytes }
 
 // GrowJournal preallocates journal capacity for n more operations. It does nothing
-// unless [Edit.KeepJournal] was called.
-//
-// It is exported for gstate's own packages.
-func (e *Edit) GrowJournal(n int) {
+// unless Internals.KeepJournal was called.
+func (internals) GrowJournal(e *Edit, n int) {
 	if e.journaling {
 		e.journal = slices.Grow(e.journal, n)
 	}
 }
 
 // Journal returns, in order, the operations that have modified the draft, excluding
-// those undone by [Edit.Rollback]. It is empty unless [Edit.KeepJournal] was
+// those undone by [Edit.Rollback]. It is empty unless Internals.KeepJournal was
 // called. The caller must not modify the slice.
-//
-// It is exported for gstate's own packages.
-func (e *Edit) Journal() []Write { return slices.Clip(e.journal) }
+func (internals) Journal(e *Edit) []Write { return slices.Clip(e.journal) }
 
 // Redo replays a journal entry at its original revision. Replaying a whole journal
 // in order, from the tree on which it began, reproduces every state of the original
 // draft. Replaying only the writes that can affect certain items reproduces those
 // items.
-//
-// It is exported for gstate's own packages.
-func (e *Edit) Redo(w Write) {
+func (internals) Redo(e *Edit, w Write) {
 	e.Commit()
 	e.revision = w.Revision - 1
 	switch {
 	case w.diff != nil:
-		e.Graft(w.Path, w.diff.after)
+		Internals.Graft(e, w.Path, w.diff.after)
 	case w.form == formRemoval:
 		e.remove(w.Path)
 	case w.form == formSplice:

@@ -10,8 +10,8 @@ import (
 	"slices"
 )
 
-// EncodedWrite is a [Write] as [AppendWrite] encodes it. It includes what the write
-// overwrote, so it can be reverted with [Edit.Undo]. The encoding does not include
+// EncodedWrite is a [Write] as Internals.AppendWrite encodes it. It includes what the write
+// overwrote, so it can be reverted with Internals.Undo. The encoding does not include
 // the revision and has no checksum.
 //
 //	path      as AppendPath writes it
@@ -23,12 +23,10 @@ import (
 type EncodedWrite []byte
 
 // AppendWrite appends the encoding of w to dst and returns the extended slice. w must come
-// from [Edit.Journal], and the draft must have published a tree since. Its cost is
+// from Internals.Journal, and the draft must have published a tree since. Its cost is
 // proportional to the items that w wrote and removed. It gives up, and complete is
 // false, if these would make the result longer than about limit bytes.
-//
-// It is exported for gstate's own packages.
-func AppendWrite(dst []byte, w Write, limit int) (result []byte, complete bool) {
+func (internals) AppendWrite(dst []byte, w Write, limit int) (result []byte, complete bool) {
 	size, items := int64(len(dst)), int64(0)
 	for _, old := range w.undo.old {
 		n, bytes := old.size()
@@ -53,15 +51,15 @@ func AppendWrite(dst []byte, w Write, limit int) (result []byte, complete bool) 
 
 // appendHead appends all of the encoding but the records.
 func (w Write) appendHead(dst []byte) []byte {
-	dst = appendString(AppendPath(dst, w.Path), w.undo.steps)
+	dst = appendString(Internals.AppendPath(dst, w.Path), w.undo.steps)
 	start := len(dst) + lengthBytes
 	dst = append(dst, 0, 0, 0, 0, byte(w.form), byte(w.existingDepth))
-	dst = AppendValue(binary.AppendUvarint(dst, uint64(w.from)), w.Value)
+	dst = Internals.AppendValue(binary.AppendUvarint(dst, uint64(w.from)), w.Value)
 	binary.BigEndian.PutUint32(dst[start-lengthBytes:], uint32(len(dst)-start))
 	return dst
 }
 
-// Encode writes what [AppendWrite] appends to out. It streams the overwritten items, so it needs little
+// Encode writes what Internals.AppendWrite appends to out. It streams the overwritten items, so it needs little
 // memory however many there are. It fails only if out fails.
 func (w Write) Encode(out io.Writer) error {
 	_, err := out.Write(w.appendHead(nil))
@@ -88,9 +86,7 @@ func (w Write) EncodedBytes() int64 {
 }
 
 // EncodedBytes estimates what removing or overwriting the item adds to [Write.EncodedBytes], in constant time.
-//
-// It is exported for gstate's own packages.
-func (i Item) EncodedBytes() int64 {
+func (internals) EncodedBytes(i Item) int64 {
 	if !i.Exists() {
 		return 0
 	}
@@ -149,7 +145,7 @@ func (w EncodedWrite) split() (p Path, steps, write, records []byte, err error) 
 	return p, steps, write, s.rest(), s.err
 }
 
-// Decode returns the write for [Edit.Redo] and [Matcher.Concerned], given the revision of
+// Decode returns the write for Internals.Redo and [Matcher.Concerned], given the revision of
 // its change. The result shares no memory with w and cannot be encoded again. The error wraps
 // [ErrCorrupt].
 func (w EncodedWrite) Decode(revision uint64) (Write, error) {
@@ -181,9 +177,7 @@ func (s *scanner) writeHeader(p Path) Write {
 //
 // The draft must not keep a journal. The error wraps [ErrCorrupt], and the draft must then be
 // discarded.
-//
-// It is exported for gstate's own packages.
-func (e *Edit) Undo(w EncodedWrite, revision uint64) error {
+func (internals) Undo(e *Edit, w EncodedWrite, revision uint64) error {
 	_, steps, _, records, err := w.split()
 	if err == nil {
 		u := newUndoer(e.owner, revision, steps, records)

@@ -24,7 +24,7 @@ func TestEncodedWriteOverlaps(t *testing.T) {
 	for range 5000 {
 		written := extend(nil, []int{0, 1, 2, 3, 4, MaxDepth}[random.IntN(6)])
 		p := extend(written[:random.IntN(min(len(written), 3)+1)], random.IntN(3))
-		w := EncodedWrite(AppendPath(nil, written))
+		w := EncodedWrite(Internals.AppendPath(nil, written))
 		if got, want := w.Overlaps(p), p.HasPrefix(written) || written.HasPrefix(p); got != want {
 			t.Fatalf("a write at %.8q overlaps %.8q: got %v, want %v", written, p, got, want)
 		}
@@ -32,7 +32,7 @@ func TestEncodedWriteOverlaps(t *testing.T) {
 			t.Fatalf("the first %d bytes of %.8q do not overlap that path", len(cut), written)
 		}
 		w[random.IntN(min(len(w), 8))] = []byte{0, 1, 2, 0x7f, 0x80, 0x81, 0xff}[random.IntN(7)]
-		read, _, err := ConsumePath(w)
+		read, _, err := Internals.ConsumePath(w)
 		if got := w.Overlaps(p); err == nil && got != (p.HasPrefix(read) || read.HasPrefix(p)) {
 			t.Fatalf("the damaged write at %.8q overlaps %.8q: got %v", read, p, got)
 		}

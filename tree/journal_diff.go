@@ -2,7 +2,7 @@ package tree
 
 import "math"
 
-// treeDiff is what a write of [Edit.JournalDiff] has in place of a value. It is not encoded.
+// treeDiff is what a write of Internals.JournalDiff has in place of a value. It is not encoded.
 type treeDiff struct {
 	before *record
 	after  *Tree
@@ -12,11 +12,9 @@ type treeDiff struct {
 
 // JournalDiff replaces the journal entries since m, which must be those of one committed change, by one
 // that records how the draft differs from m. That entry retains both trees. Its encoding can be undone, but
-// not redone. JournalDiff also covers [Edit.Restore], and a change that exceeded [Edit.LimitJournal]. It takes
+// not redone. JournalDiff also covers [Edit.Restore], and a change that exceeded Internals.LimitJournal. It takes
 // time proportional to the differences, and does nothing if the draft kept no journal at m.
-//
-// It is exported for gstate's own packages.
-func (e *Edit) JournalDiff(m Mark) {
+func (internals) JournalDiff(e *Edit, m Mark) {
 	if !m.journaling {
 		return
 	}
@@ -61,7 +59,7 @@ func (n *matchNode[T]) differing(before, after Item, yield func(T)) {
 }
 
 // Modifies reports whether undoing w may change the item at p or a descendant. Unlike [EncodedWrite.Overlaps], it
-// judges by what w overwrote, so it also suits a write of [Edit.JournalDiff]. It returns true for a malformed write.
+// judges by what w overwrote, so it also suits a write of Internals.JournalDiff. It returns true for a malformed write.
 func (w EncodedWrite) Modifies(p Path) bool {
 	_, steps, _, records, err := w.split()
 	cursor := newUndoCursor(steps, records)

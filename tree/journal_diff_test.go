@@ -16,23 +16,23 @@ func TestDiffAndOutlineCoverWhatAChangeModifies(t *testing.T) {
 		changes, _ := randomPast(t, seed)
 		for _, change := range changes {
 			edit := change.before.Edit()
-			edit.KeepJournal()
+			Internals.KeepJournal(edit)
 			mark := edit.Mark()
 			for _, encoded := range change.writes {
 				write, _ := encoded.Decode(change.revision)
-				edit.Redo(write)
+				Internals.Redo(edit, write)
 			}
-			after, writes := edit.Tree(), edit.Journal()
-			edit.JournalDiff(mark)
-			diff := edit.Journal()[0]
-			encoded, _ := AppendWrite(nil, diff, math.MaxInt)
-			outlines := [][]Write{Outline(writes, 1000), Outline(writes, 40), Outline([]Write{diff}, 1000)}
+			after, writes := edit.Tree(), Internals.Journal(edit)
+			Internals.JournalDiff(edit, mark)
+			diff := Internals.Journal(edit)[0]
+			encoded, _ := Internals.AppendWrite(nil, diff, math.MaxInt)
+			outlines := [][]Write{Internals.Outline(writes, 1000), Internals.Outline(writes, 40), Internals.Outline([]Write{diff}, 1000)}
 			for _, p := range paths {
 				what := fmt.Sprint("seed ", seed, ", revision ", change.revision)
-				redone := change.before.Extract(change.revision-1, p).Edit()
+				redone := Internals.Extract(change.before, change.revision-1, p).Edit()
 				narrowed, affects := diff.Narrow(p)
 				if affects {
-					redone.Redo(narrowed)
+					Internals.Redo(redone, narrowed)
 				}
 				wantSameItem(t, what, redone.Tree(), after, p)
 
@@ -60,15 +60,15 @@ func TestDiffAndOutlineCoverWhatAChangeModifies(t *testing.T) {
 func TestJournalAtItsLimitKeepsSmallWrites(t *testing.T) {
 	const limit = 1 << 20
 	edit := New().Edit()
-	edit.KeepJournal()
-	edit.LimitJournal(limit)
-	edit.OmitLargeWrites(true)
+	Internals.KeepJournal(edit)
+	Internals.LimitJournal(edit, limit)
+	Internals.OmitLargeWrites(edit, true)
 	for i := range 500 {
 		must(t, edit.Set(Path{"large"}, BytesValue(make([]byte, 20_000+i))))
 		must(t, edit.Set(Path{"small"}, IntValue(int64(i))))
 	}
-	journal := edit.Journal()
-	if len(journal) != 1000 || journal[0].Omitted() || !journal[998].Omitted() || journal[999].Omitted() || edit.JournalBytes() > limit*3/2 {
-		t.Errorf("the journal has %d writes and %d bytes", len(journal), edit.JournalBytes())
+	journal := Internals.Journal(edit)
+	if len(journal) != 1000 || journal[0].Omitted() || !journal[998].Omitted() || journal[999].Omitted() || Internals.JournalBytes(edit) > limit*3/2 {
+		t.Errorf("the journal has %d writes and %d bytes", len(journal), Internals.JournalBytes(edit))
 	}
 }

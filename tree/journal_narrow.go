@@ -89,7 +89,7 @@ func (w EncodedWrite) AppendNarrowed(dst []byte, p Path) ([]byte, error) {
 	if err := cmp.Or(value.err, cursor.err()); err != nil {
 		return dst, err
 	}
-	dst = appendString(AppendPath(dst, p), stepsAround(p, steps))
+	dst = appendString(Internals.AppendPath(dst, p), stepsAround(p, steps))
 	header := []byte{byte(form), byte(write.existingDepth), 0}
 	dst = append(binary.BigEndian.AppendUint32(dst, uint32(len(header)+len(content))), header...)
 	return append(append(dst, content...), records...), nil

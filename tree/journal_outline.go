@@ -5,12 +5,10 @@ import (
 	"slices"
 )
 
-// OmitLargeWrites sets what happens at the limit of [Edit.LimitJournal]. If omit is true, the draft keeps its
+// OmitLargeWrites sets what happens at the limit of Internals.LimitJournal. If omit is true, the draft keeps its
 // journal and records only the paths of large writes; see [Write.Omitted]. Small writes and those paths may
 // then exceed the limit by a half, before the draft discards the journal.
-//
-// It is exported for gstate's own packages.
-func (e *Edit) OmitLargeWrites(omit bool) { e.omitting = omit }
+func (internals) OmitLargeWrites(e *Edit, omit bool) { e.omitting = omit }
 
 // Omitted reports whether w has only the path of a write. It can be encoded and matched, but neither redone
 // nor undone.
@@ -18,10 +16,8 @@ func (w Write) Omitted() bool { return w.form == formOmitted }
 
 // Outline returns omitted writes, sorted by path, that cover every item which the writes of one change have
 // modified. It shortens the paths until their encoding fits in about limit bytes. The writes must come from
-// [Edit.Journal]. Outline takes time proportional to what they wrote, not to what they removed.
-//
-// It is exported for gstate's own packages.
-func Outline(writes []Write, limit int) []Write {
+// Internals.Journal. Outline takes time proportional to what they wrote, not to what they removed.
+func (internals) Outline(writes []Write, limit int) []Write {
 	o := outline{limit: limit, depth: MaxDepth, paths: make(map[string]Path)}
 	for _, w := range writes {
 		o.addWrite(w)
@@ -93,7 +89,7 @@ func (o *outline) insert(p Path) {
 	// writeBytes is the encoding of an omitted write without its path.
 	const writeBytes = 16
 	p = p[:min(len(p), o.depth)]
-	o.buffer = AppendPath(o.buffer[:0], p)
+	o.buffer = Internals.AppendPath(o.buffer[:0], p)
 	if _, known := o.paths[string(o.buffer)]; !known {
 		o.paths[string(o.buffer)], o.bytes = slices.Clone(p), o.bytes+len(o.buffer)+writeBytes
 	}

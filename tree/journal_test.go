@@ -20,7 +20,7 @@ func TestJournalAfterRollbacks(t *testing.T) {
 	for seed := range uint64(tier.Pick(40, 200)) {
 		random := rand.New(rand.NewPCG(seed, 3))
 		e := New().Edit()
-		e.KeepJournal()
+		Internals.KeepJournal(e)
 		marks := []state{{mark: e.Mark()}}
 		var paths []string
 		var taken []Write
@@ -34,13 +34,13 @@ func TestJournalAfterRollbacks(t *testing.T) {
 				e.Rollback(to.mark)
 				paths = slices.Clone(to.paths)
 			case 2:
-				taken, takenPaths = e.Journal(), slices.Clone(paths)
+				taken, takenPaths = Internals.Journal(e), slices.Clone(paths)
 			default:
 				key := fmt.Sprint(i)
 				must(t, e.Set(Path{key}, IntValue(1)))
 				paths = append(paths, key)
 			}
-			if got := writtenPaths(e.Journal()); !slices.Equal(got, paths) {
+			if got := writtenPaths(Internals.Journal(e)); !slices.Equal(got, paths) {
 				t.Fatalf("seed %d: the journal has %q, want %q", seed, got, paths)
 			}
 			if got := writtenPaths(taken); !slices.Equal(got, takenPaths) {
@@ -65,15 +65,15 @@ func TestRedoReproducesTheTrees(t *testing.T) {
 		must(t, first.Set(nil, ObjectValue(map[string]Value{"a": w.value(3), "b": w.value(3)})))
 		before := first.Tree()
 		edit, again := before.Edit(), before.Edit()
-		edit.KeepJournal()
+		Internals.KeepJournal(edit)
 		redone := 0
 		for range 12 {
 			for range 1 + w.IntN(3) {
 				w.write(edit)
 			}
 			want := edit.Tree()
-			for _, write := range edit.Journal()[redone:] {
-				again.Redo(write)
+			for _, write := range Internals.Journal(edit)[redone:] {
+				Internals.Redo(again, write)
 				redone++
 			}
 			if got := again.Tree(); got.Digest() != want.Digest() || got.Revision() != want.Revision() {
@@ -113,9 +113,9 @@ func TestWriteBytesEstimatesRetainedMemory(t *testing.T) {
 		must(t, e.Set(Path{"array"}, ArrayValue(numbers...)))
 		must(t, e.Set(Path{"object"}, ObjectValue(members)))
 		e = e.Tree().Edit()
-		e.KeepJournal()
+		Internals.KeepJournal(e)
 		must(t, test.write(e))
-		if got := e.Journal()[0].Bytes(); got < test.least || got > test.least*11/10+400 {
+		if got := Internals.Journal(e)[0].Bytes(); got < test.least || got > test.least*11/10+400 {
 			t.Errorf("%s: %d bytes, want some %d", test.name, got, test.least)
 		}
 	}

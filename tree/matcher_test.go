@@ -56,10 +56,10 @@ func TestMatcherFindsAffectedResults(t *testing.T) {
 				m.Add(query(t, text).Result(tr), i)
 			}
 			e := tr.Edit()
-			e.KeepJournal()
+			Internals.KeepJournal(e)
 			must(t, step(t, e, test.op))
 			var got []int
-			for _, w := range e.Journal() {
+			for _, w := range Internals.Journal(e) {
 				m.Concerned(w, func(i int) { got = append(got, i) })
 			}
 			slices.Sort(got)
@@ -104,13 +104,13 @@ func TestMatcherRemove(t *testing.T) {
 // Writes to a link's target match a result only while the link exists.
 func TestMatcherFollowsLinks(t *testing.T) {
 	edit := New().Edit()
-	edit.KeepJournal()
+	Internals.KeepJournal(edit)
 	must(t, edit.Set(Path{"jobs", "1", "title"}, StringValue("dig")))
 	tr := edit.Tree()
 	r := query(t, `{"jobs":{"1":{"owner":{"name":1}}}}`).Result(tr)
 	var m Matcher[bool]
 	entry := m.Add(r, true)
-	seen := len(edit.Journal())
+	seen := len(Internals.Journal(edit))
 	for _, test := range []struct {
 		op   string
 		want bool
@@ -129,10 +129,10 @@ func TestMatcherFollowsLinks(t *testing.T) {
 		must(t, step(t, edit, test.op))
 		now := edit.Tree()
 		got := false
-		for _, w := range edit.Journal()[seen:] {
+		for _, w := range Internals.Journal(edit)[seen:] {
 			m.Concerned(w, func(bool) { got = true })
 		}
-		seen = len(edit.Journal())
+		seen = len(Internals.Journal(edit))
 		if got != test.want {
 			t.Errorf("%s concerns the result: %v", test.op, got)
 		}

@@ -3,9 +3,7 @@ package tree
 // MemoryNotIn returns the approximate heap size in bytes of the parts of t that other does not
 // share, which is what keeping t costs while other is kept too. It takes time proportional to the
 // difference between the trees, and counts a subtree that other lacks in constant time.
-//
-// It is exported for gstate's own packages.
-func (t *Tree) MemoryNotIn(other *Tree) int64 {
+func (internals) MemoryNotIn(t *Tree, other *Tree) int64 {
 	// The walker takes one step for each slot of a page that is not shared.
 	const slotBytes = 26
 	var bytes int64

@@ -42,7 +42,7 @@ func BenchmarkSmallMaps(b *testing.B) {
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				e := tr.Edit()
-				e.KeepJournal()
+				Internals.KeepJournal(e)
 				if err := write(e, i); err != nil {
 					b.Fatal(err)
 				}
@@ -111,7 +111,7 @@ func BenchmarkOverwrite(b *testing.B) {
 	for name, record := range map[string]func(int) Value{"flat": flat, "nested": nested} {
 		b.Run(name, func(b *testing.B) {
 			const records, batch = 1024, 64
-			encoded := [][]byte{AppendValue(nil, record(1)), AppendValue(nil, record(2))}
+			encoded := [][]byte{Internals.AppendValue(nil, record(1)), Internals.AppendValue(nil, record(2))}
 			e, paths := New().Edit(), make([]Path, records)
 			for i := range paths {
 				paths[i] = Path{"records", fieldKey(i)}
@@ -122,14 +122,14 @@ func BenchmarkOverwrite(b *testing.B) {
 			for i := 0; b.Loop(); i++ {
 				if i%batch == 0 {
 					tr := e.Tree()
-					for _, write := range e.Journal() {
-						history, _ = AppendWrite(history[:0], write, 1<<20)
+					for _, write := range Internals.Journal(e) {
+						history, _ = Internals.AppendWrite(history[:0], write, 1<<20)
 					}
 					e = tr.Edit()
-					e.KeepJournal()
-					e.GrowJournal(batch)
+					Internals.KeepJournal(e)
+					Internals.GrowJournal(e, batch)
 				}
-				v, _, err := ConsumeValue(encoded[i/records%2])
+				v, _, err := Internals.ConsumeValue(encoded[i/records%2])
 				if err = cmp.Or(err, e.Replace(paths[i%records], v)); err != nil {
 					b.Fatal(err)
 				}

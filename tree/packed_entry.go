@@ -41,7 +41,7 @@ func appendOverwritten(b, old block, e *entry, base uint64, v Value, revision ui
 		b = binary.AppendUvarint(b, revision-e.created)
 		b, explicit = binary.AppendUvarint(b, version), 1
 	}
-	b = AppendValue(b, v)
+	b = Internals.AppendValue(b, v)
 	length := uint64(len(b)-rest)<<1 | explicit
 	if length < 0x80 {
 		b[rest-1] = byte(length)

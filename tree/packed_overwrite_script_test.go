@@ -88,8 +88,8 @@ func (w recordWrites) run(t testing.TB, write func(e *Edit, p Path, v Value, exa
 	tr, flat := first.Tree(), w.IntN(8) == 0
 	for range 12 {
 		e, before := tr.Edit(), tr
-		if e.KeepJournal(); flat {
-			e.PackOnlyLeaves()
+		if Internals.KeepJournal(e); flat {
+			Internals.PackOnlyLeaves(e)
 		}
 		var mark *Mark
 		for range 1 + w.IntN(6) {
@@ -109,16 +109,16 @@ func (w recordWrites) run(t testing.TB, write func(e *Edit, p Path, v Value, exa
 		tr = e.Tree()
 		if !flat { // what a flat draft packs depends on how it writes
 			check(t, tr)
-			described = append(described, fmt.Sprint("memory ", tr.Root().Memory(), tr.Root().NarrowMemory(), e.JournalBytes()))
+			described = append(described, fmt.Sprint("memory ", tr.Root().Memory(), Internals.NarrowMemory(tr.Root()), Internals.JournalBytes(e)))
 		}
 		described = append(described, fmt.Sprint("tree ", tr.Digest(), tr.Revision(), tr.Root().Newest()))
-		undone, journal := tr.Edit(), e.Journal()
+		undone, journal := tr.Edit(), Internals.Journal(e)
 		for i := range journal {
 			write := journal[len(journal)-1-i]
-			encoded, _ := AppendWrite(nil, write, math.MaxInt)
-			must(t, undone.Undo(encoded, write.Revision))
+			encoded, _ := Internals.AppendWrite(nil, write, math.MaxInt)
+			must(t, Internals.Undo(undone, encoded, write.Revision))
 			described = append(described, fmt.Sprintf("write %x %d %d", encoded, write.EncodedBytes(), write.removed))
-			for _, omitted := range Outline([]Write{write}, 1<<20) {
+			for _, omitted := range Internals.Outline([]Write{write}, 1<<20) {
 				described = append(described, "outline "+omitted.Path.String())
 			}
 		}

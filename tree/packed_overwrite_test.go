@@ -22,7 +22,7 @@ func TestPackedOverwriteEqualsAnUnpackedOne(t *testing.T) {
 	must(t, reference.Set(at.Child("link"), LinkValue(at)))
 	for range 1000 {
 		before, e, v := packed, packed.Edit(), fields(1+r.IntN(3))
-		e.KeepJournal()
+		Internals.KeepJournal(e)
 		if must(t, reference.Set(at, v)); v.Len() == 6 && before.Len() > 0 {
 			must(t, e.Replace(at, v))
 		} else {
@@ -37,10 +37,10 @@ func TestPackedOverwriteEqualsAnUnpackedOne(t *testing.T) {
 				t.Fatalf("after writing %v, %s is %+v, want %+v", v, key, got.record(), want.record())
 			}
 		}
-		for _, write := range e.Journal() {
-			encoded, _ := AppendWrite(nil, write, 1<<20)
+		for _, write := range Internals.Journal(e) {
+			encoded, _ := Internals.AppendWrite(nil, write, 1<<20)
 			undone := packed.Edit()
-			if must(t, undone.Undo(encoded, write.Revision)); undone.Tree().Digest() != before.Digest() {
+			if must(t, Internals.Undo(undone, encoded, write.Revision)); undone.Tree().Digest() != before.Digest() {
 				t.Fatalf("undoing %v gives %v, want %v", v, undone.Tree().Root().Value(), before.Root().Value())
 			}
 		}

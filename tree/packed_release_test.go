@@ -73,8 +73,8 @@ func describeItems(w io.Writer, i Item) {
 
 // describeNarrow writes the estimates of feature level 6 for i and its descendants, and checks that none has risen since.
 func describeNarrow(t *testing.T, w io.Writer, i Item) {
-	fmt.Fprintln(w, i.NarrowMemory(), i.NarrowPackingSaves(), i.Value().NarrowMemoryAt("k"))
-	if i.PackingSaves() < i.NarrowPackingSaves() {
+	fmt.Fprintln(w, Internals.NarrowMemory(i), Internals.NarrowPackingSaves(i), Internals.NarrowMemoryAt(i.Value(), "k"))
+	if Internals.PackingSaves(i) < Internals.NarrowPackingSaves(i) {
 		t.Fatalf("%v counts more than at level 6", i.Value())
 	}
 	for _, child := range i.Children() {
@@ -103,25 +103,25 @@ func TestPackingChangesNothingThatAReleaseReports(t *testing.T) {
 			for round := range 40 {
 				old := trees[round]
 				e := old.Edit()
-				e.KeepJournal()
+				Internals.KeepJournal(e)
 				for range 1 + w.IntN(4) {
 					fmt.Fprintln(sum, w.apply(e) == nil)
 					e.Commit()
 				}
-				for _, write := range e.Journal() {
-					encoded, _ := AppendWrite(nil, write, 1<<20)
+				for _, write := range Internals.Journal(e) {
+					encoded, _ := Internals.AppendWrite(nil, write, 1<<20)
 					sum.Write(encoded)
 				}
 				switch earlier := trees[w.IntN(len(trees))]; w.IntN(12) {
 				case 0:
-					e.RestoreAt(earlier, 0, w.IntN(2) == 0)
+					Internals.RestoreAt(e, earlier, 0, w.IntN(2) == 0)
 				case 1:
 					fmt.Fprintln(sum, e.Move(w.path(), w.path()) == nil)
 				}
 				for _, q := range queries {
 					work := 60
-					v, exists, err := e.EvalBounded(q, &work)
-					fmt.Fprintln(sum, AppendValue(nil, v), exists, err == nil, work)
+					v, exists, err := Internals.EvalBounded(e, q, &work)
+					fmt.Fprintln(sum, Internals.AppendValue(nil, v), exists, err == nil, work)
 				}
 				next := e.Tree()
 				for change := range Diff(old, next) {

@@ -100,15 +100,15 @@ func checkCopiesAgree(t *testing.T, got, want *Tree) {
 	check(t, got)
 	check(t, want)
 	memory := want.Root().Memory()
-	if got.Digest() != want.Digest() || got.Root().Memory() != memory || got.Root().Value().MemoryAt("") != memory {
+	if got.Digest() != want.Digest() || got.Root().Memory() != memory || Internals.MemoryAt(got.Root().Value(), "") != memory {
 		t.Fatalf("got %v of %d bytes, want %v of %d", got.Root().Value(), got.Root().Memory(), want.Root().Value(), memory)
 	}
 	var encoded bytes.Buffer
 	must(t, got.Encode(&encoded))
-	decoded, err := DecodeWithin(bytes.NewReader(encoded.Bytes()), memory)
+	decoded, err := Internals.DecodeWithin(bytes.NewReader(encoded.Bytes()), memory)
 	must(t, err)
 	check(t, decoded)
-	if _, err := DecodeWithin(&encoded, memory-1); !errors.Is(err, ErrMemory) {
+	if _, err := Internals.DecodeWithin(&encoded, memory-1); !errors.Is(err, ErrMemory) {
 		t.Fatalf("decoding %d bytes with a smaller limit gives %v", memory, err)
 	}
 }
@@ -168,14 +168,14 @@ func TestPackingOnlyLeavesChangesNoDigest(t *testing.T) {
 	unpacked := 0
 	for seed := range uint64(tier.Pick(4, 20)) {
 		flat, nested := New().Edit(), New().Edit()
-		flat.PackOnlyLeaves()
+		Internals.PackOnlyLeaves(flat)
 		w, same := nestedWrites{rand.New(rand.NewPCG(seed, 12)), 2}, nestedWrites{rand.New(rand.NewPCG(seed, 12)), 2}
 		for i := range 150 {
 			if _, _ = w.apply(flat), same.apply(nested); i%3 > 0 {
 				continue
 			}
 			got, want := flat.Tree(), nested.Tree()
-			if got.Digest() != want.Digest() || got.Root().UnpackedMemory() != want.Root().UnpackedMemory() {
+			if got.Digest() != want.Digest() || Internals.UnpackedMemory(got.Root()) != Internals.UnpackedMemory(want.Root()) {
 				t.Fatalf("seed %d: got %v, want %v", seed, got.Root().Value(), want.Root().Value())
 			}
 			if got.Root().Memory() > want.Root().Memory() {

@@ -15,13 +15,13 @@ func overwrittenRecord(t testing.TB, fields int) (before, after *Tree, write Enc
 			members[fmt.Sprint("field", i)] = StringValue(fmt.Sprint("value ", version, i))
 		}
 		e := after.Edit()
-		e.KeepJournal()
+		Internals.KeepJournal(e)
 		if err := e.Set(Path{"record"}, ObjectValue(members)); err != nil {
 			t.Fatal(err)
 		}
 		e.Commit()
 		before, after = after, e.Tree()
-		write, _ = AppendWrite(nil, e.Journal()[0], math.MaxInt)
+		write, _ = Internals.AppendWrite(nil, Internals.Journal(e)[0], math.MaxInt)
 	}
 	return before, after, write
 }
@@ -29,7 +29,7 @@ func overwrittenRecord(t testing.TB, fields int) (before, after *Tree, write Enc
 func TestUndoingAnOverwriteCopiesTheBlockOnce(t *testing.T) {
 	before, after, write := overwrittenRecord(t, 40)
 	undone := after.Edit()
-	bytes := bytesAllocated(func() { must(t, undone.Undo(write, after.Revision())) })
+	bytes := bytesAllocated(func() { must(t, Internals.Undo(undone, write, after.Revision())) })
 	if check(t, undone.Tree()); undone.Tree().Digest() != before.Digest() {
 		t.Errorf("undoing gives %v", undone.Tree().Root().Value())
 	}
@@ -43,7 +43,7 @@ func BenchmarkUndoOverwrite(b *testing.B) {
 		b.Run(fmt.Sprint(fields, " fields"), func(b *testing.B) {
 			_, after, write := overwrittenRecord(b, fields)
 			for b.Loop() {
-				if err := after.Edit().Undo(write, after.Revision()); err != nil {
+				if err := Internals.Undo(after.Edit(), write, after.Revision()); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -45,11 +45,9 @@ func (p Path) Validate() error {
 }
 
 // AppendPath appends the self-delimiting binary encoding of p to dst and returns
-// the extended slice. It does not validate p; [ConsumePath] rejects the encoding of
+// the extended slice. It does not validate p; Internals.ConsumePath rejects the encoding of
 // an invalid path.
-//
-// It is exported for gstate's own packages.
-func AppendPath(dst []byte, p Path) []byte {
+func (internals) AppendPath(dst []byte, p Path) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(p)))
 	for _, key := range p {
 		dst = appendString(dst, key)
@@ -57,12 +55,10 @@ func AppendPath(dst []byte, p Path) []byte {
 	return dst
 }
 
-// ConsumePath decodes a path written by [AppendPath] from the start of src and
+// ConsumePath decodes a path written by Internals.AppendPath from the start of src and
 // returns it with the remaining bytes. The error wraps [ErrCorrupt]. The path
 // shares no memory with src, but rest does.
-//
-// It is exported for gstate's own packages.
-func ConsumePath(src []byte) (p Path, rest []byte, err error) {
+func (internals) ConsumePath(src []byte) (p Path, rest []byte, err error) {
 	s := scanner{src: src}
 	p = s.path()
 	if s.err != nil {

@@ -131,14 +131,14 @@ func TestPathRelations(t *testing.T) {
 
 func TestPathBinaryForm(t *testing.T) {
 	for _, p := range []Path{nil, {""}, {"a", "x.y", "é"}, long(MaxDepth), {strings.Repeat("k", MaxKeyBytes)}} {
-		b := append(AppendPath([]byte("front"), p), "rest"...)
-		got, rest, err := ConsumePath(b[len("front"):])
+		b := append(Internals.AppendPath([]byte("front"), p), "rest"...)
+		got, rest, err := Internals.ConsumePath(b[len("front"):])
 		if err != nil || !got.Equal(p) || string(rest) != "rest" {
 			t.Errorf("%q reads as %q, %q, %v", p, got, rest, err)
 		}
-		form := AppendPath(nil, p)
+		form := Internals.AppendPath(nil, p)
 		for n := range form {
-			if _, rest, err := ConsumePath(form[:n]); !errors.Is(err, ErrCorrupt) || len(rest) != n {
+			if _, rest, err := Internals.ConsumePath(form[:n]); !errors.Is(err, ErrCorrupt) || len(rest) != n {
 				t.Fatalf("%q cut to %d bytes: %v", p, n, err)
 			}
 		}
@@ -160,7 +160,7 @@ func TestConsumePathErrors(t *testing.T) {
 		{"a key that is not UTF-8", []byte{1, 1, 0xff}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if p, _, err := ConsumePath(test.src); !errors.Is(err, ErrCorrupt) {
+			if p, _, err := Internals.ConsumePath(test.src); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("got %q, %v", p, err)
 			}
 		})
@@ -205,7 +205,7 @@ func FuzzParsePath(f *testing.F) {
 		if err != nil || !again.Equal(p) {
 			t.Fatalf("%q prints as %q, which reads as %q, %v", p, p.String(), again, err)
 		}
-		binary, rest, err := ConsumePath(AppendPath(nil, p))
+		binary, rest, err := Internals.ConsumePath(Internals.AppendPath(nil, p))
 		if err != nil || len(rest) > 0 || !binary.Equal(p) {
 			t.Fatalf("%q reads back as %q, %q, %v", p, binary, rest, err)
 		}

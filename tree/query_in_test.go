@@ -36,7 +36,7 @@ func TestInOnAFieldThatIsASlice(t *testing.T) {
 	checkResult(t, mustQueryFor[typedUser](t, tags.In([]string(nil))), tr, `{}`)
 	checkResult(t, mustQueryFor[typedUser](t, tags.In([]string{})), tr, `{}`)
 	checkResult(t, mustQueryFor[typedUser](t, tags.In([][]string{{"x"}})), tr, `{"d":{"tags":["x"]}}`)
-	_, err := QueryFor[typedUser](ChildrenOf(Path{"all"}), tags.In([]string{"x"}))
+	_, err := Internals.QueryFor[typedUser](Internals.ChildrenOf(Path{"all"}), tags.In([]string{"x"}))
 	if !errors.Is(err, ErrInvalid) {
 		t.Errorf("a string as the value of a slice gives the error %v", err)
 	}
@@ -47,7 +47,7 @@ func TestInIgnoresOrderAndRepetitions(t *testing.T) {
 	identities := func(c Condition) [4]string {
 		untyped, err := Subtree(Path{"all"}).Select(Keys().Where(c))
 		must(t, err)
-		return [4]string{untyped.Key(), RouteOf(untyped).Values, mustQueryFor[typedUser](t, c).Key(), RouteFor[typedUser](ChildrenOf(Path{"all"}), c).Values}
+		return [4]string{Internals.QueryKey(untyped), Internals.RouteOf(untyped).Values, Internals.QueryKey(mustQueryFor[typedUser](t, c)), Internals.RouteFor[typedUser](Internals.ChildrenOf(Path{"all"}), c).Values}
 	}
 	given := []string{"c", "a", "b", "a"}
 	want := identities(name.In("a", "b", "c"))

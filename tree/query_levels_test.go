@@ -120,9 +120,9 @@ func TestReleasedLevelsCountAsBefore(t *testing.T) {
 		edit := d.tree(t)
 		for range 12 {
 			q := query(t, d.shape(2))
-			for _, eval := range []func(Query, *int) (Value, bool, error){edit.EvalWithin, edit.EvalWithinItems} {
+			for _, eval := range []func(*Edit, Query, *int) (Value, bool, error){Internals.EvalWithin, Internals.EvalWithinItems} {
 				work := 500
-				v, exists, err := eval(q, &work)
+				v, exists, err := eval(edit, q, &work)
 				fmt.Fprintln(sum, v, exists, err == nil, work)
 			}
 		}

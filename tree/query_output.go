@@ -10,8 +10,6 @@ import (
 // Output is the outcome of [Query.Evaluate]. It holds a small result in memory and
 // produces a large one from the tree while writing it. An Output is immutable and safe
 // for concurrent use.
-//
-// It is exported for gstate's own packages.
 type Output struct {
 	query    Query
 	root     *record
@@ -32,10 +30,8 @@ const builtItems = 4096
 // for the children that it sorts and the links that it follows. A page in order of "$key" is charged only
 // for the children that it visits.
 //
-// The indexes must come from [Query.ChooseIndexes], and may belong to another version of t. The children that they
+// The indexes must come from Internals.ChooseIndexes, and may belong to another version of t. The children that they
 // skip cost no work. An index can also add work, so a query that exceeds the limit gets a second attempt without them.
-//
-// It is exported for gstate's own packages.
 func (q Query) Evaluate(ctx context.Context, t *Tree, work int, indexes ...Index) *Output {
 	indexes = derivedFor(t, indexes)
 	o := q.output(ctx, t, work, indexes)
@@ -66,7 +62,7 @@ func (o *Output) Err() error { return o.err }
 // Exists reports whether the query has a result, as [Query.Eval] does.
 func (o *Output) Exists() bool { return o.exists }
 
-// Reads returns what [Query.Reads] returns. After an error it covers only the links
+// Reads returns what Internals.QueryReads returns. After an error it covers only the links
 // that were followed until then.
 func (o *Output) Reads() []Path { return slices.Concat(o.query.staticReads(), o.followed) }
 

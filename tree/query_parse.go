@@ -112,7 +112,7 @@ func (q Query) checked() (Query, error) {
 	if q.onlyInProcess() {
 		return q, nil
 	}
-	if _, err := queryRules.parseJSON([]byte(q.Untyped().String()), 0); err != nil {
+	if _, err := queryRules.parseJSON([]byte(Internals.Untyped(q).String()), 0); err != nil {
 		return Query{}, fmt.Errorf("canonical JSON of query %.40s...: %w", q, err)
 	}
 	return q, nil

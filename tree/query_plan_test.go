@@ -108,14 +108,14 @@ func (w planWorld) search() Search {
 
 // scope returns the group or one of its maps.
 func (w planWorld) scope() Group {
-	return drawn(w.Rand, planGroup, ChildrenOf(w.mapPath()), ChildrenOf(w.mapPath()))
+	return drawn(w.Rand, planGroup, Internals.ChildrenOf(w.mapPath()), Internals.ChildrenOf(w.mapPath()))
 }
 
 // indexQueries returns some indexes of the group and of its largest map.
 func (w planWorld) indexQueries(t testing.TB) (queries []Query) {
 	for _, fields := range [][]string{{"n"}, {"s"}, {"x"}, {"s", "n"}} {
-		for _, g := range []Group{planGroup, ChildrenOf(Path{"t", "big", "m"})} {
-			q, err := GroupIndexQueryFor[planned](g, fields...)
+		for _, g := range []Group{planGroup, Internals.ChildrenOf(Path{"t", "big", "m"})} {
+			q, err := Internals.GroupIndexQueryFor[planned](g, fields...)
 			must(t, err)
 			if w.IntN(3) > 0 {
 				queries = append(queries, q)
@@ -132,8 +132,8 @@ func (w planWorld) queries(g Group, search Search) (queries []Query) {
 			queries = append(queries, q)
 		}
 	}
-	add(SearchQueryFor[planned](g, search))
-	add(CountQueryFor[planned](g, search.Where))
+	add(Internals.SearchQueryFor[planned](g, search))
+	add(Internals.CountQueryFor[planned](g, search.Where))
 	for _, shape := range []MapShape{Count(), Keys(), Each(Fields("n", "to"))} {
 		shape = shape.Where(search.Where).Offset(drawn(w.Rand, 0, 0, 2))
 		if g.match != nil {
@@ -189,8 +189,8 @@ func TestPlansMatchAScan(t *testing.T) {
 		for range 30 {
 			tr, g, search := drawn(w.Rand, trees...), w.scope(), w.search()
 			for range 3 {
-				want, wantNext, wantErr := FindInGroup[planned](tr, g, search)
-				got, next, err := FindInGroup[planned](tr, g, search, indexes...)
+				want, wantNext, wantErr := Internals.FindInGroup[planned](tr, g, search)
+				got, next, err := Internals.FindInGroup[planned](tr, g, search, indexes...)
 				if (err == nil) != (wantErr == nil) || next != wantNext || !slices.EqualFunc(got, want, func(a, b Item) bool { return a.Key() == b.Key() && a.Value().Equal(b.Value()) }) {
 					t.Fatalf("seed %d: %+v at %v finds %d entries with indexes and %d without; %v", seed, search, g.at, len(got), len(want), err)
 				}
@@ -203,7 +203,7 @@ func TestPlansMatchAScan(t *testing.T) {
 				want := scanned(t, q, tr)
 				plain, _ := q.Eval(tr)
 				indexed, _ := q.EvalIndexed(tr, indexes...)
-				sent := q.Evaluate(t.Context(), tr, 1<<30, q.ChooseIndexes(func() []Index { return indexes })...)
+				sent := q.Evaluate(t.Context(), tr, 1<<30, Internals.ChooseIndexes(q, func() []Index { return indexes })...)
 				if !plain.Equal(want) || !indexed.Equal(want) || written(t, sent) != fmt.Sprint(true, want.String()) {
 					t.Fatalf("seed %d: %v\nscan    %v\nplain   %v\nindexed %v\nsent    %v", seed, q, want, plain, indexed, written(t, sent))
 				}
@@ -232,7 +232,7 @@ func plannedRecords(t testing.TB, n int) *Edit {
 
 func plannedIndexes(t testing.TB, tr *Tree, g Group) (indexes []Index) {
 	for _, field := range []string{"n", "s", "x"} {
-		q, err := GroupIndexQueryFor[planned](g, field)
+		q, err := Internals.GroupIndexQueryFor[planned](g, field)
 		must(t, err)
 		indexes = append(indexes, IndexOf(q.Result(tr), tr))
 	}
@@ -253,14 +253,14 @@ var planCases = []struct{ name, shape string }{
 func TestPlansNeedLittleWork(t *testing.T) {
 	const records, work = 4000, 400
 	tr, big := plannedRecords(t, records).Tree(), Path{"t", "big", "m"}
-	for _, g := range []Group{ChildrenOf(big), planGroup} {
+	for _, g := range []Group{Internals.ChildrenOf(big), planGroup} {
 		indexes := plannedIndexes(t, tr, g)
 		for _, test := range planCases {
 			if g.match != nil && (test.name == "count-range" || test.name == "count-not") {
 				continue // the entries of all maps are mixed in such a range
 			}
 			q := query(t, test.shape).At(big)
-			got := q.Evaluate(t.Context(), tr, work, q.ChooseIndexes(func() []Index { return indexes })...)
+			got := q.Evaluate(t.Context(), tr, work, Internals.ChooseIndexes(q, func() []Index { return indexes })...)
 			if got.Err() != nil || !got.value.Equal(scanned(t, q, tr)) {
 				t.Errorf("%s with the indexes of %v: %v, %v", test.name, g.at, got.value, got.Err())
 			}
@@ -285,15 +285,15 @@ func agedRecords(t testing.TB, n, writes int) (old, now *Tree) {
 func TestIndexOfAnOldTreeIsDerivedOnce(t *testing.T) {
 	old, now := agedRecords(t, 4000, 200)
 	big := Path{"t", "big", "m"}
-	for _, g := range []Group{ChildrenOf(big), planGroup} {
+	for _, g := range []Group{Internals.ChildrenOf(big), planGroup} {
 		cache, current := new(listCache), plannedIndexes(t, now, g)[0]
 		for i := range int64(3) {
-			page, _, err := Find[planned](old, big, Search{Where: Field("n").Equals(i * 20)}, current.WithCache(cache))
+			page, _, err := Find[planned](old, big, Search{Where: Field("n").Equals(i * 20)}, Internals.WithCache(current, cache))
 			if err != nil || len(page) != 1 || len(cache.kept) != 1 {
 				t.Fatalf("search %d finds %d entries and leaves %d versions: %v", i, len(page), len(cache.kept), err)
 			}
 		}
-		bytes, worthwhile := cache.kept[0].MemoryBeside(current)
+		bytes, worthwhile := Internals.MemoryBeside(cache.kept[0], current)
 		if !worthwhile || bytes < 200*entryMemory || bytes > 3*current.state.size.structure {
 			t.Errorf("the version takes %d bytes, and the index %d", bytes, current.state.size.structure)
 		}
@@ -304,7 +304,7 @@ func TestIndexOfAnOldTreeIsDerivedOnce(t *testing.T) {
 func BenchmarkPlan(b *testing.B) {
 	old, now := agedRecords(b, 100_000, 2500)
 	big := Path{"t", "big", "m"}
-	own, group := plannedIndexes(b, now, ChildrenOf(big)), plannedIndexes(b, now, planGroup)
+	own, group := plannedIndexes(b, now, Internals.ChildrenOf(big)), plannedIndexes(b, now, planGroup)
 	run := func(name string, f func()) {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
@@ -318,7 +318,7 @@ func BenchmarkPlan(b *testing.B) {
 		run(test.name+"/indexed", func() { q.EvalIndexed(now, own...) })
 		run(test.name+"/group", func() { q.EvalIndexed(now, group...) })
 	}
-	q, cached := query(b, `{"_":1,"where":{"n":7}}`).At(big), own[0].WithCache(new(listCache))
+	q, cached := query(b, `{"_":1,"where":{"n":7}}`).At(big), Internals.WithCache(own[0], new(listCache))
 	run("old-tree/scan", func() { q.Eval(old) })
 	run("old-tree/first", func() { q.EvalIndexed(old, own[0]) })
 	run("old-tree/again", func() { q.EvalIndexed(old, cached) })

@@ -16,7 +16,7 @@ func TestReadsCoverAllQueryDependencies(t *testing.T) {
 		edit := New().Edit()
 		must(t, edit.Set(nil, ObjectValue(map[string]Value{"a": w.value(3), "b": w.value(3), "c": w.value(3)})))
 		whole, q := edit.Tree(), w.query()
-		reads := q.Reads(whole, MaxAfreshWork)
+		reads := Internals.QueryReads(q, whole, MaxAfreshWork)
 		value, exists, err := q.EvalWithin(whole, MaxAfreshWork)
 		if err != nil {
 			continue
@@ -29,7 +29,7 @@ func TestReadsCoverAllQueryDependencies(t *testing.T) {
 			t.Fatalf("seed %d: %v of %v\ngives %v (%v); of what it reads, %q, which is %v, it gives %v (%v)",
 				seed, q, whole.Root().Value(), value, exists, reads, rest.Root().Value(), got, ok)
 		}
-		for _, path := range q.Result(whole).Reads() {
+		for _, path := range Internals.ResultReads(q.Result(whole)) {
 			if !slices.ContainsFunc(reads, path.Equal) {
 				t.Fatalf("seed %d: the result of %v reads %q too, beside %q", seed, q, path, reads)
 			}
@@ -63,7 +63,7 @@ func TestReadsAfterWorkLimit(t *testing.T) {
 	if _, _, err := q.EvalWithin(edit.Tree(), 10); err == nil {
 		t.Fatal("the query is not too large")
 	}
-	if reads := q.Reads(edit.Tree(), 10); !slices.ContainsFunc(reads, Path{"secret"}.Equal) {
+	if reads := Internals.QueryReads(q, edit.Tree(), 10); !slices.ContainsFunc(reads, Path{"secret"}.Equal) {
 		t.Errorf("reads %q", reads)
 	}
 }

@@ -27,7 +27,7 @@ func TestResultKeepsNoRoomForMissingFields(t *testing.T) {
 	result := q.Result(now)
 	result.Value()
 	held := int64(liveHeap()) - base
-	structure, value := result.Memory()
+	structure, value := Internals.MemoryOfResult(result)
 	if result.full == nil || held > structure+value+noise {
 		t.Errorf("the result takes %d bytes, and is estimated at %d", held, structure+value)
 	}

@@ -41,7 +41,7 @@ func TestQueriesCompareTimestampsChronologically(t *testing.T) {
 		check("without an index", result, test.want)
 		result, _ = q.EvalIndexed(tr, index)
 		check("with an index", result, test.want)
-		result, _, _ = tr.Edit().EvalWithin(q, new(1000))
+		result, _, _ = Internals.EvalWithin(tr.Edit(), q, new(1000))
 		check("at level 2", result, test.level2)
 	}
 }

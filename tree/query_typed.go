@@ -187,11 +187,9 @@ func patchTyped(s *shape, was Value, a, b *record) Value {
 	})
 }
 
-// Untyped returns q without the omissions that a Go type makes in the result of [QueryFor]. Its result determines
-// that of q unless [Query.Respelled] holds, and its JSON form is exact.
-//
-// It is exported for gstate's own packages.
-func (q Query) Untyped() Query {
+// Untyped returns q without the omissions that a Go type makes in the result of Internals.QueryFor. Its result determines
+// that of q unless Internals.Respelled holds, and its JSON form is exact.
+func (internals) Untyped(q Query) Query {
 	q.shape = q.shape.untyped()
 	return q
 }
@@ -224,12 +222,10 @@ func (s *shape) untyped() *shape {
 	return &changed
 }
 
-// Key returns a text that is the same for equal queries in one process. Unlike [Query.String], it tells the Go types
-// of [QueryFor] apart, and its length does not depend on them.
-//
-// It is exported for gstate's own packages.
-func (q Query) Key() string {
-	untyped := q.Untyped()
+// QueryKey returns a text that is the same for equal queries in one process. Unlike [Query.String], it tells the Go types
+// of Internals.QueryFor apart, and its length does not depend on them.
+func (internals) QueryKey(q Query) string {
+	untyped := Internals.Untyped(q)
 	if untyped.shape == q.shape {
 		return q.String()
 	}

@@ -35,12 +35,12 @@ func BenchmarkTypedQuery(b *testing.B) {
 	edit.Commit()
 	after := edit.Tree()
 	build := func() tree.Query {
-		query, err := tree.QueryFor[room](tree.ChildrenOf(at), tree.Field("Team").Equals("7"))
+		query, err := tree.Internals.QueryFor[room](tree.Internals.ChildrenOf(at), tree.Field("Team").Equals("7"))
 		check(err)
 		return query
 	}
 	query := build()
-	slice, _ := tree.RouteOf(query).Slice(before, nil)
+	slice, _ := tree.Internals.RouteOf(query).Slice(before, nil)
 	result := query.Result(before)
 	result.Value()
 	for _, step := range []struct {

@@ -52,7 +52,7 @@ func (c *typedCustom) UnmarshalJSON(data []byte) error {
 
 func mustQueryFor[T any](t *testing.T, where Condition) Query {
 	t.Helper()
-	q, err := QueryFor[T](ChildrenOf(Path{"all"}), where)
+	q, err := Internals.QueryFor[T](Internals.ChildrenOf(Path{"all"}), where)
 	must(t, err)
 	return q
 }
@@ -117,7 +117,7 @@ func TestTypedQueryOmitsWhatDecodeIgnores(t *testing.T) {
 			}
 			tr, want := treeOf(t, `{"secret":{"city":"x"},"all":{"e":`+test.stored+`}}`), `{"e":`+test.want+`}`
 			checkResult(t, test.query, tr, want)
-			if test.query.MayFollowLinks(tr) || test.query.Result(tr).Follows() {
+			if Internals.MayFollowLinks(test.query, tr) || test.query.Result(tr).Follows() {
 				t.Error("the query follows a link")
 			}
 			if !test.onlyLocal {
@@ -205,13 +205,13 @@ func TestKeyTellsTypesApart(t *testing.T) {
 	leaves, err := local.Select(Each(Fields()).Keyed())
 	must(t, err)
 	seen := map[string]bool{}
-	for _, q := range []Query{local, leaves, reparsed(t, local), local.Untyped(), local.At(nil), mustQueryFor[typedUser](t, Condition{}), placeQuery(t)} {
-		if seen[q.Key()] {
-			t.Errorf("two queries have the key %s", q.Key())
+	for _, q := range []Query{local, leaves, reparsed(t, local), Internals.Untyped(local), local.At(nil), mustQueryFor[typedUser](t, Condition{}), placeQuery(t)} {
+		if seen[Internals.QueryKey(q)] {
+			t.Errorf("two queries have the key %s", Internals.QueryKey(q))
 		}
-		seen[q.Key()] = true
+		seen[Internals.QueryKey(q)] = true
 	}
-	if !seen[mustQueryFor[*typedPlace](t, Condition{}).Key()] {
+	if !seen[Internals.QueryKey(mustQueryFor[*typedPlace](t, Condition{}))] {
 		t.Error("equal queries have different keys")
 	}
 }

@@ -33,7 +33,7 @@ func TestLargeValuesCostWork(t *testing.T) {
 		if _, _, err := query.EvalWithin(edit.Tree(), work); !errors.Is(err, ErrTooLarge) {
 			t.Errorf("%s: error %v, want ErrTooLarge", text, err)
 		}
-		if _, _, err := edit.EvalWithinItems(query, new(work)); err != nil {
+		if _, _, err := Internals.EvalWithinItems(edit, query, new(work)); err != nil {
 			t.Errorf("%s, by items alone: %v", text, err)
 		}
 	}

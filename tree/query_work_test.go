@@ -86,10 +86,10 @@ func TestRepeatedSortFieldsCostNothing(t *testing.T) {
 	plain := query(t, `{"rows":{"_":"$key","order":{"desc":"$key"}}}`)
 	repeated := query(t, `{"rows":{"_":"$key","order":[{"desc":"$key"},`+joined(1000, `"$key"`)+`]}}`)
 	want, _ := edit.Eval(plain)
-	for _, eval := range []func(Query, *int) (Value, bool, error){edit.EvalWithinItems, edit.EvalWithin, edit.EvalBounded} {
+	for _, eval := range []func(*Edit, Query, *int) (Value, bool, error){Internals.EvalWithinItems, Internals.EvalWithin, Internals.EvalBounded} {
 		work := 3 * n
 		allocated := bytesAllocated(func() {
-			if got, _, err := eval(repeated, &work); err != nil || !got.Equal(want) {
+			if got, _, err := eval(edit, repeated, &work); err != nil || !got.Equal(want) {
 				t.Errorf("result %.40s, error %v, want %.40s", got, err, want)
 			}
 		})

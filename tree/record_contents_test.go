@@ -95,23 +95,23 @@ func TestKeptKeysKeepNoRecordAlive(t *testing.T) {
 		"deltas": func(tr *Tree) (keys []string) {
 			empty, q := treeOf(t, `{"rows":{}}`), parseText(`rows`)
 			since := q.Result(empty)
-			for _, delta := range since.Next(empty, tr).DeltasByChild(since) {
+			for _, delta := range Internals.DeltasByChild(since.Next(empty, tr), since) {
 				keys = append(keys, delta.Path...)
 			}
 			return keys
 		},
 		"slice": func(tr *Tree) []string {
-			slice, _ := RouteOf(parseText(`rows[field_00 = 0]`)).Slice(tr, nil)
+			slice, _ := Internals.RouteOf(parseText(`rows[field_00 = 0]`)).Slice(tr, nil)
 			return itemKeys(slice.Tree)
 		},
 		"journal": func(tr *Tree) (keys []string) {
 			e := tr.Edit()
-			e.KeepJournal()
+			Internals.KeepJournal(e)
 			for _, key := range itemKeys(tr) {
 				must(t, e.Delete(Path{"rows", key}))
 			}
 			e.Tree()
-			for _, write := range e.Journal() {
+			for _, write := range Internals.Journal(e) {
 				keys = append(keys, write.Path...)
 			}
 			return keys

@@ -42,7 +42,7 @@ func (w layoutWrites) apply(e *Edit) error {
 
 // describeSizes writes the estimates for i and its descendants that describeItems omits.
 func describeSizes(w io.Writer, i Item) {
-	fmt.Fprintln(w, i.Memory(), i.UnpackedMemory(), i.StoredMemory(), i.NarrowMemory(), i.PackingSaves(), i.EncodedBytes(), i.HasLinks())
+	fmt.Fprintln(w, i.Memory(), Internals.UnpackedMemory(i), Internals.StoredMemory(i), Internals.NarrowMemory(i), Internals.PackingSaves(i), Internals.EncodedBytes(i), i.HasLinks())
 	for _, child := range i.Children() {
 		describeSizes(w, child)
 	}
@@ -67,11 +67,11 @@ func describeRandomEdits(t *testing.T, seed uint64, portable, native io.Writer) 
 	}
 	routed, err := ParseQueryText(`rows[a = 1]`)
 	must(t, err)
-	slice, _ := RouteOf(routed).Slice(trees[0], nil)
+	slice, _ := Internals.RouteOf(routed).Slice(trees[0], nil)
 	for round := range 30 {
 		old := trees[round]
 		e := old.Edit()
-		e.KeepJournal()
+		Internals.KeepJournal(e)
 		for range 1 + w.IntN(6) {
 			if w.IntN(8) == 0 {
 				mark := e.Mark()
@@ -82,24 +82,24 @@ func describeRandomEdits(t *testing.T, seed uint64, portable, native io.Writer) 
 			e.Commit()
 		}
 		next := e.Tree()
-		undone, journal := next.Edit(), e.Journal()
+		undone, journal := next.Edit(), Internals.Journal(e)
 		for i := range journal {
 			write := journal[len(journal)-1-i]
-			encoded, _ := AppendWrite(nil, write, 1<<24)
-			fmt.Fprintln(portable, encoded, write.EncodedBytes(), undone.UndoMemory(encoded), undone.RedoMemory(write))
+			encoded, _ := Internals.AppendWrite(nil, write, 1<<24)
+			fmt.Fprintln(portable, encoded, write.EncodedBytes(), Internals.UndoMemory(undone, encoded), Internals.RedoMemory(undone, write))
 			fmt.Fprintln(native, write.Bytes())
-			must(t, undone.Undo(encoded, write.Revision))
+			must(t, Internals.Undo(undone, encoded, write.Revision))
 		}
 		describeTree(t, portable, undone.Tree())
 
 		e = next.Edit()
 		switch earlier := trees[w.IntN(len(trees))]; w.IntN(10) {
 		case 0:
-			e.RestorePrepared(old.PrepareRestore(earlier, next.Revision()+1, false), earlier, 0, false)
+			Internals.RestorePrepared(e, Internals.PrepareRestore(old, earlier, next.Revision()+1, false), earlier, 0, false)
 		case 1:
 			p, side := w.path(), next.Edit()
 			must(t, side.Set(p.Child("grafted"), ArrayValue(IntValue(int64(round)), w.value(2))))
-			e.Graft(p, side.Tree())
+			Internals.Graft(e, p, side.Tree())
 		}
 		next = e.Tree()
 		check(t, next)
@@ -109,10 +109,10 @@ func describeRandomEdits(t *testing.T, seed uint64, portable, native io.Writer) 
 		describeSizes(portable, decoded.Root())
 
 		slice = slice.Next(old, next)
-		fmt.Fprintln(portable, next.MemoryNotIn(old), slice.Memory, slice.Tree.Digest())
+		fmt.Fprintln(portable, Internals.MemoryNotIn(next, old), slice.Memory, slice.Tree.Digest())
 		for i, result := range results {
 			results[i] = result.Next(old, next)
-			structure, value := results[i].Memory()
+			structure, value := Internals.MemoryOfResult(results[i])
 			fmt.Fprintln(portable, structure, value)
 		}
 		trees = append(trees, next)

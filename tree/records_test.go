@@ -163,15 +163,15 @@ func TestJournalCountsTheBlocksThatItKeeps(t *testing.T) {
 	const n = 20_000
 	e, path := recordTree(t, 100, customerValue).Edit(), tree.Path{"users", "100000", "address", "zip"}
 	before := heapBytes()
-	e.KeepJournal()
-	e.GrowJournal(n)
+	tree.Internals.KeepJournal(e)
+	tree.Internals.GrowJournal(e, n)
 	for i := range n {
 		if err := e.Set(path, tree.IntValue(int64(i))); err != nil {
 			t.Fatal(err)
 		}
 	}
 	heap, estimate := heapBytes()-before, int64(0)
-	for _, write := range e.Journal() {
+	for _, write := range tree.Internals.Journal(e) {
 		estimate += int64(write.Bytes())
 	}
 	if heap > estimate*5/4 {

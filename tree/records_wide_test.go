@@ -34,7 +34,7 @@ func TestWideRecordsCountTheirHeapAndAtMostThreeTimesTheirJSON(t *testing.T) {
 	// A cluster that has run for long has revisions of four bytes.
 	later := func(old *tree.Tree) *tree.Edit {
 		e := old.Edit()
-		e.RestoreAt(old, old.Revision()+100_000_000, false)
+		tree.Internals.RestoreAt(e, old, old.Revision()+100_000_000, false)
 		return e
 	}
 	for _, shape := range samples.Wide() {
@@ -47,7 +47,7 @@ func TestWideRecordsCountTheirHeapAndAtMostThreeTimesTheirJSON(t *testing.T) {
 		edited := (heapBytes() - before) / wideRecords
 		counted := records.Root().Memory() / wideRecords
 		t.Logf("%s: JSON %d, counted %d (%d at level 6), heap %d (%d after every field has changed)",
-			shape.Name, len(text), counted, records.Root().NarrowMemory()/wideRecords, fresh, edited)
+			shape.Name, len(text), counted, tree.Internals.NarrowMemory(records.Root())/wideRecords, fresh, edited)
 		if max(fresh, edited) > counted || counted > 3*int64(len(text)) {
 			t.Errorf("%s: the count is below the heap, or above three times the JSON", shape.Name)
 		}
@@ -75,11 +75,11 @@ func TestJournalOfSmallWritesDoesNotKeepWideBlocks(t *testing.T) {
 	for _, below := range []tree.Path{{"name"}, {"address", "city"}, {"address"}} {
 		e := articles(t).Edit()
 		before := heapBytes()
-		e.KeepJournal()
-		e.GrowJournal(wideRecords)
+		tree.Internals.KeepJournal(e)
+		tree.Internals.GrowJournal(e, wideRecords)
 		setInEach(t, e, textOf(3), below...)
 		heap, counted := heapBytes()-before, 0
-		for _, write := range e.Journal() {
+		for _, write := range tree.Internals.Journal(e) {
 			counted += write.Bytes()
 		}
 		if max(heap, int64(counted)) > 1200*wideRecords {
@@ -124,11 +124,11 @@ func TestMatchesOfShortFieldsCountNoMoreInPackedRecords(t *testing.T) {
 	unpacked := setInEach(t, packed.Edit(), textOf(5000), "text")
 	for _, text := range []string{`users[match *.age]`, `users[match *.name]`, `users[match *.short]`} {
 		q := parsed(t, text)()[0]
-		counted, _ := q.Result(packed).Memory()
-		if want, _ := q.Result(unpacked).Memory(); counted > want {
+		counted, _ := tree.Internals.MemoryOfResult(q.Result(packed))
+		if want, _ := tree.Internals.MemoryOfResult(q.Result(unpacked)); counted > want {
 			t.Errorf("%s counts %d bytes, and %d without packing", text, counted, want)
 		}
-		if bound, want := q.ResultMemory(packed), q.ResultMemory(unpacked); bound > want {
+		if bound, want := tree.Internals.ResultMemory(q, packed), tree.Internals.ResultMemory(q, unpacked); bound > want {
 			t.Errorf("%s reserves %d bytes, and %d without packing", text, bound, want)
 		}
 	}
@@ -142,9 +142,9 @@ func TestMatchesInPackedRecordsCountTheirHeap(t *testing.T) {
 			next := setInEach(t, old.Edit(), textOf(3), "team")
 			result := q.Result(old).Next(old, next)
 			heap := heapBytes()
-			counted, _ := result.Memory()
+			counted, _ := tree.Internals.MemoryOfResult(result)
 			heap -= heapBytes()
-			if bound := q.ResultMemory(next); heap < 100*wideRecords || heap > min(counted, bound) {
+			if bound := tree.Internals.ResultMemory(q, next); heap < 100*wideRecords || heap > min(counted, bound) {
 				t.Errorf("%s of %d bytes: the result takes %d bytes, counts %d and reserves %d", key, size, heap, counted, bound)
 			}
 		}

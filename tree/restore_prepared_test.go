@@ -37,7 +37,7 @@ func TestPreparedRestoreEqualsAnUnpreparedOne(t *testing.T) {
 			backup = mutate(r, New(), width, 4*width)
 		}
 		floor, touch := uint64(1000), r.IntN(3) == 0
-		p := base.PrepareRestore(backup, floor, touch)
+		p := Internals.PrepareRestore(base, backup, floor, touch)
 		current, from := mutate(r, base, width, r.IntN(4)), mutate(r, backup, width, r.IntN(3))
 		switch r.IntN(12) {
 		case 0:
@@ -48,19 +48,19 @@ func TestPreparedRestoreEqualsAnUnpreparedOne(t *testing.T) {
 			current, from = common, common
 		}
 		prepared, plain := current.Edit(), current.Edit()
-		prepared.KeepJournal()
+		Internals.KeepJournal(prepared)
 		before := prepared.Mark()
-		revision := prepared.RestorePrepared(p, from, floor, touch)
-		prepared.JournalDiff(before)
-		plain.RestoreAt(from, floor, touch)
+		revision := Internals.RestorePrepared(prepared, p, from, floor, touch)
+		Internals.JournalDiff(prepared, before)
+		Internals.RestoreAt(plain, from, floor, touch)
 		got, want := prepared.Tree(), plain.Tree()
 		if check(t, got); got.Digest() != want.Digest() || got.Root().Newest() != want.Root().Newest() {
 			t.Fatalf("seed %d: got %v, want %v with the same metadata", seed, got.Root().Value(), want.Root().Value())
 		}
 		var encoded bytes.Buffer
-		must(t, prepared.Journal()[0].Encode(&encoded))
+		must(t, Internals.Journal(prepared)[0].Encode(&encoded))
 		undone := got.Edit()
-		must(t, undone.Undo(encoded.Bytes(), revision))
+		must(t, Internals.Undo(undone, encoded.Bytes(), revision))
 		if undone.Tree().root.digest != current.root.digest {
 			t.Fatalf("seed %d: undoing gives %v, want %v", seed, undone.Tree().Root().Value(), current.Root().Value())
 		}
@@ -76,15 +76,15 @@ func TestPreparedRestoreBuildsOnlyWhatChangedSince(t *testing.T) {
 		return e.Tree()
 	}
 	base, backup := wide(1), wide(2)
-	p, e := base.PrepareRestore(backup, 100, true), base.Edit()
+	p, e := Internals.PrepareRestore(base, backup, 100, true), base.Edit()
 	must(t, e.Remove(Path{"wide", "7"}))
 	current := e.Tree()
 	allocs := testing.AllocsPerRun(1, func() {
 		e := current.Edit()
-		e.KeepJournal()
+		Internals.KeepJournal(e)
 		before := e.Mark()
-		e.RestorePrepared(p, backup, 100, true)
-		e.JournalDiff(before)
+		Internals.RestorePrepared(e, p, backup, 100, true)
+		Internals.JournalDiff(e, before)
 		e.Tree()
 	})
 	if allocs > 100 {

@@ -89,9 +89,7 @@ func (q Query) Result(t *Tree) *Result {
 }
 
 // UnlimitedResult is like [Query.Result], but always evaluates q in full, and is not limited by [MaxAfreshWork].
-//
-// It is exported for gstate's own packages.
-func (q Query) UnlimitedResult(t *Tree) *Result {
+func (internals) UnlimitedResult(q Query, t *Tree) *Result {
 	return &Result{query: q, full: newFullResult(q, t.root, math.MaxInt)}
 }
 

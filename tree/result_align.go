@@ -15,9 +15,7 @@ const maxRowEdits = 64
 // It builds only the rows that differ, and compares only those and the equal rows around them, unless the query is not incremental.
 // ok is false if a result is no list or is empty, or if so many rows differ that a comparison by position costs about as
 // little; see [DiffChildren]. That too depends only on the values.
-//
-// It is exported for gstate's own packages.
-func (r *Result) ListSplices(since *Result) (_ []Splice, ok bool) {
+func (internals) ListSplices(r *Result, since *Result) (_ []Splice, ok bool) {
 	lists := rowsOf(since, r)
 	if lists.oldLength == 0 || lists.newLength == 0 {
 		return nil, false

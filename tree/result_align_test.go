@@ -12,8 +12,8 @@ import (
 // checkListSplices compares the splices of two incremental results with those of results that have only their values.
 func checkListSplices(t *testing.T, old, new *Result, before, now *Tree) (splices []Splice, ok bool) {
 	t.Helper()
-	splices, ok = new.ListSplices(old)
-	byValue, okByValue := new.query.UnlimitedResult(now).ListSplices(old.query.UnlimitedResult(before))
+	splices, ok = Internals.ListSplices(new, old)
+	byValue, okByValue := Internals.ListSplices(Internals.UnlimitedResult(new.query, now), Internals.UnlimitedResult(old.query, before))
 	was, _ := old.Value()
 	is, _ := new.Value()
 	same := func(a, b Splice) bool { return a.Index == b.Index && a.Old.Equal(b.Old) && a.New.Equal(b.New) }

@@ -110,7 +110,7 @@ func checkChildPath(fail func(string, ...any), r *Result, t *Tree, path Path, va
 func checkDeltasByChild(fail func(string, ...any), old, new *Result, now *Tree) {
 	byPath := func(r *Result) map[string]Value {
 		pieces := map[string]Value{}
-		for _, d := range r.DeltasByChild(nil) {
+		for _, d := range Internals.DeltasByChild(r, nil) {
 			pieces[d.Path.String()] = d.New
 		}
 		return pieces
@@ -120,7 +120,7 @@ func checkDeltasByChild(fail func(string, ...any), old, new *Result, now *Tree) 
 	if !maps.EqualFunc(got, want, Value.Equal) {
 		fail("a result that is not incremental has the pieces %v, want %v", got, want)
 	}
-	for _, d := range new.DeltasByChild(old) {
+	for _, d := range Internals.DeltasByChild(new, old) {
 		key := d.Path.String()
 		was, had := pieces[key]
 		if _, has := want[key]; !had && !has { // a change inside a whole value
@@ -143,7 +143,7 @@ func checkDeltasByChild(fail func(string, ...any), old, new *Result, now *Tree) 
 		}
 	}
 	if !maps.EqualFunc(pieces, want, Value.Equal) {
-		fail("the deltas %v lead to %v, want %v", new.DeltasByChild(old), pieces, want)
+		fail("the deltas %v lead to %v, want %v", Internals.DeltasByChild(new, old), pieces, want)
 	}
 }
 

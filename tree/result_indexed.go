@@ -11,9 +11,7 @@ type indexBinding struct {
 // WithIndexes returns a query equal to q whose results use indexes, except in a map inside another map. Whenever they
 // evaluate a map from scratch, they call lookUp for the indexes that may serve a query. Those can belong to any version
 // of the tree. The new query must not be moved with [Query.At].
-//
-// It is exported for gstate's own packages.
-func (q Query) WithIndexes(lookUp func(Query) []Index) Query {
+func (internals) WithIndexes(q Query, lookUp func(Query) []Index) Query {
 	q.shape = q.shape.withIndexes(q.at, lookUp)
 	return q
 }
@@ -172,9 +170,7 @@ func (one *listEntry) in(r *record) *record {
 
 // StartsWithin reports whether the first [Result] of q for t is read from its indexes, without visiting more than so many
 // children of any map. It returns true for a result that is not incremental, which uses indexes as [Query.Evaluate] does.
-//
-// It is exported for gstate's own packages.
-func (q Query) StartsWithin(t *Tree, children int) bool {
+func (internals) StartsWithin(q Query, t *Tree, children int) bool {
 	r := t.root.descend(q.at)
 	return !q.shape.incremental(r) || q.shape.startsWithin(r, children)
 }

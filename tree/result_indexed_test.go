@@ -16,7 +16,7 @@ type watched struct {
 
 func newWatched(q Query, t *Tree, lookUp func(Query) []Index) *watched {
 	w := new(watched)
-	w.result = q.WithIndexes(lookUp).Share(func(o *Order) *Order {
+	w.result = Internals.ShareOrder(Internals.WithIndexes(q, lookUp), func(o *Order) *Order {
 		o.Defer(t)
 		o.Update(t)
 		w.orders = append(w.orders, o)
@@ -106,10 +106,10 @@ const (
 func TestPageFromAnIndexHoldsOnlyItself(t *testing.T) {
 	big := Path{"t", "big", "m"}
 	tr := plannedRecords(t, 2000).Tree()
-	indexes := plannedIndexes(t, tr, ChildrenOf(big))
+	indexes := plannedIndexes(t, tr, Internals.ChildrenOf(big))
 	w := newWatched(query(t, newestTwenty).At(big), tr, func(Query) []Index { return indexes })
-	structure, _ := w.result.Memory()
-	held, bound := structure+w.orders[0].Memory(), w.result.query.ResultMemory(tr)
+	structure, _ := Internals.MemoryOfResult(w.result)
+	held, bound := structure+w.orders[0].Memory(), Internals.ResultMemory(w.result.query, tr)
 	if held > bound || bound > 16<<10 {
 		t.Errorf("the page holds %d bytes, and its bound is %d", held, bound)
 	}
@@ -118,7 +118,7 @@ func TestPageFromAnIndexHoldsOnlyItself(t *testing.T) {
 func TestWriteOutsideTheFilterLooksUpNoIndex(t *testing.T) {
 	big, edit := Path{"t", "big", "m"}, plannedRecords(t, 200)
 	now := edit.Tree()
-	indexes, lookUps := plannedIndexes(t, now, ChildrenOf(big)), 0
+	indexes, lookUps := plannedIndexes(t, now, Internals.ChildrenOf(big)), 0
 	q := query(t, `{"_":"$key","where":{"n":{"<":50}},"order":{"desc":"n"},"limit":2}`).At(big)
 	w := newWatched(q, now, func(Query) []Index { lookUps++; return indexes })
 	write := func(n int64, want string) {
@@ -155,7 +155,7 @@ func TestPagesOfATreeFarFromTheIndexShareOneSort(t *testing.T) {
 		must(t, edit.Set(big.Child(fmt.Sprint("new", i)).Child("n"), IntValue(int64(2000+i))))
 	}
 	now := edit.Tree()
-	indexes := plannedIndexes(t, now, ChildrenOf(big))
+	indexes := plannedIndexes(t, now, Internals.ChildrenOf(big))
 	q := newWatched(query(t, newestTwenty).At(big), now, func(Query) []Index { return indexes }).result.query
 	allocations := testing.AllocsPerRun(1, func() {
 		for _, tr := range trees {
@@ -177,8 +177,8 @@ func TestPagesOfATreeFarFromTheIndexShareOneSort(t *testing.T) {
 func TestResultThatFollowsALinkUsesTheIndex(t *testing.T) {
 	big, edit := Path{"t", "big", "m"}, linkedRecords(t, 1000)
 	tr := edit.Tree()
-	indexes := plannedIndexes(t, tr, ChildrenOf(big))
-	q := query(t, followsALink).At(big).WithIndexes(func(Query) []Index { return indexes })
+	indexes := plannedIndexes(t, tr, Internals.ChildrenOf(big))
+	q := Internals.WithIndexes(query(t, followsALink).At(big), func(Query) []Index { return indexes })
 	r := newFullResult(q, tr.root, 20)
 	if r.err != nil || r.value.String() != `[{"to":{"name":"a"}}]` {
 		t.Errorf("got %v, %v", r.value, r.err)
@@ -200,7 +200,7 @@ func BenchmarkWatchPlan(b *testing.B) {
 		trees := [2]*Tree{edit.Tree()}
 		must(b, edit.Set(test.written, IntValue(1<<30)))
 		trees[1] = edit.Tree()
-		for i, indexes := range [][]Index{nil, plannedIndexes(b, trees[0], ChildrenOf(big))} {
+		for i, indexes := range [][]Index{nil, plannedIndexes(b, trees[0], Internals.ChildrenOf(big))} {
 			lookUp, name := func(Query) []Index { return indexes }, [...]string{"/scan", "/indexed"}[i]
 			b.Run(test.name+"/first"+name, func(b *testing.B) {
 				for b.Loop() {

@@ -11,9 +11,7 @@ const lazyItems = 256
 // value is built when its members or elements are first read, and keeps the result and
 // its items in memory. previous is an earlier result of the same query, or nil. If its
 // value has been built by now, the new value reuses the unchanged parts.
-//
-// It is exported for gstate's own packages.
-func (r *Result) LazyValue(previous *Result) (Value, bool) {
+func (internals) LazyValue(r *Result, previous *Result) (Value, bool) {
 	p, item := r.root, r.Item()
 	if p.hasLongList() && p.value.Load() == nil {
 		return p.lazyValue(r.query.shape), true

@@ -15,7 +15,7 @@ func TestLazyValueOfALongListIsBuiltWhenRead(t *testing.T) {
 		after := before.Next(old, now)
 		for tr, r := range map[*Tree]*Result{old: before, now: after} {
 			want, _ := q.Eval(tr)
-			got, _ := r.LazyValue(nil)
+			got, _ := Internals.LazyValue(r, nil)
 			if got.Kind() != want.Kind() || got.Len() != want.Len() || r.root.value.Load() != nil {
 				t.Errorf("%v: %v of length %d, built: %v", q, got.Kind(), got.Len(), r.root.value.Load() != nil)
 			}

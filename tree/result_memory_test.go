@@ -59,7 +59,7 @@ func TestMemoryEstimatesMatchTheHeap(t *testing.T) {
 		now := edit.Tree()
 		for range tier.Pick(4, 8) {
 			q := Query{at: w.path(0), shape: w.shape(3)}
-			for q.ResultMemory(now) < 2*noise && w.IntN(30) > 0 {
+			for Internals.ResultMemory(q, now) < 2*noise && w.IntN(30) > 0 {
 				q = Query{at: w.path(0), shape: w.shape(3)}
 			}
 			check := func(what string, estimate, heap int64) {
@@ -70,14 +70,14 @@ func TestMemoryEstimatesMatchTheHeap(t *testing.T) {
 			}
 			base, probe := int64(liveHeap()), &heapProbe{Context: t.Context()}
 			_, _ = q.Evaluate(probe, now, 1<<17).WriteTo(probe)
-			check("EvaluateMemory", q.EvaluateMemory(now, 1<<17), probe.peak-base)
+			check("EvaluateMemory", Internals.EvaluateMemory(q, now, 1<<17), probe.peak-base)
 
 			result := q.Result(now)
 			held := int64(liveHeap()) - base
 			result.Value()
 			built := int64(liveHeap()) - base - held
-			structure, value := result.Memory()
-			check("ResultMemory", q.ResultMemory(now), held)
+			structure, value := Internals.MemoryOfResult(result)
+			check("ResultMemory", Internals.ResultMemory(q, now), held)
 			check("the structure", structure, held)
 			check("the value", value*5/4, built) // estimated from samples
 			// The estimates are generous: that of a page of matches in seed 23 is 1.53 times its heap.

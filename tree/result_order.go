@@ -10,7 +10,7 @@ import (
 
 // Order is the children of one item that pass a filter, sorted. The results of queries that
 // differ only in their offset, limit, cursor or selected fields can share an Order, and then cost
-// only what they return, in memory and in time per change. See [Query.Share].
+// only what they return, in memory and in time per change. See Internals.ShareOrder.
 //
 // An Order is empty until its first [Order.Update]. It never changes a query's result. It is safe
 // for concurrent use.
@@ -37,15 +37,13 @@ type orderVersion struct {
 	source *mapState
 }
 
-// Share returns a query equal to q whose results use shared orders. It calls choose with a new
+// ShareOrder returns a query equal to q whose results use shared orders. It calls choose with a new
 // Order for each map in q that has an offset, a limit or a cursor and is not inside another map.
 // choose returns that Order, or an earlier one with an equal [Order.Query] and an equal result of [Order.Defer].
 //
 // A result is cheapest for the tree of the order's last update. For another tree, it also costs
 // the differences between the two trees.
-//
-// It is exported for gstate's own packages.
-func (q Query) Share(choose func(*Order) *Order) Query {
+func (internals) ShareOrder(q Query, choose func(*Order) *Order) Query {
 	if !q.shape.plain() && q.shape.incremental(nil) {
 		q.shape = q.shape.share(q.at, choose)
 	}
@@ -77,11 +75,11 @@ func (s *shape) share(p Path, choose func(*Order) *Order) *shape {
 	return result
 }
 
-// Query returns the query that lists the keys in o. Its [Query.ResultMemory] bounds the memory of
+// Query returns the query that lists the keys in o. Its Internals.ResultMemory bounds the memory of
 // an update.
 func (o *Order) Query() Query { return o.query }
 
-// Defer reports whether the page for which [Query.Share] has just made o can be read from an index in t; see [Query.WithIndexes].
+// Defer reports whether the page for which Internals.ShareOrder has just made o can be read from an index in t; see Internals.WithIndexes.
 // If so, o stays empty until an [Order.Update] changes one of its children and finds no such index. Call Defer before o is used.
 func (o *Order) Defer(t *Tree) bool {
 	o.deferred = o.short && o.query.shape.inIndexOrder(t.root.descend(o.query.at)).items != nil

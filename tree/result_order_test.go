@@ -32,7 +32,7 @@ func textQuery(t testing.TB, format string, args ...any) Query {
 type orderSet map[string]*Order
 
 func (set orderSet) share(q Query, t *Tree) Query {
-	return q.Share(func(o *Order) *Order {
+	return Internals.ShareOrder(q, func(o *Order) *Order {
 		key := o.Query().String()
 		if set[key] == nil {
 			o.Update(t)
@@ -144,7 +144,7 @@ func TestPageCostsWhatItReturns(t *testing.T) {
 			t.Errorf("%s allocates %d bytes", step.name, bytes)
 		}
 	}
-	if bound := q.ResultMemory(before); bound > 16<<10 {
+	if bound := Internals.ResultMemory(q, before); bound > 16<<10 {
 		t.Errorf("the bound for a past tree is %d bytes", bound)
 	}
 }

@@ -15,9 +15,7 @@ type Removal struct {
 }
 
 // NewRemoval returns the removal of the item at p. before and after are the trees around the change that removed it.
-//
-// It is exported for gstate's own packages.
-func NewRemoval(p Path, before, after *Tree) *Removal {
+func (internals) NewRemoval(p Path, before, after *Tree) *Removal {
 	along := make([]struct{ before, after *record }, len(p)+1)
 	along[0].before, along[0].after = before.root, after.root
 	for i, key := range p {
@@ -41,9 +39,7 @@ func (r *Removal) above(rest Path) (before, after *record) {
 // r should be the result for the tree before or after the removal. It may be one for another tree: its pages then
 // stand in for those at the time of the removal, and the children that it lists count as selected.
 // SeesRemoval visits only the items along the removed path, and those below it that a pattern can match.
-//
-// It is exported for gstate's own packages.
-func (r *Result) SeesRemoval(removal *Removal) (certain, possible bool) {
+func (internals) SeesRemoval(r *Result, removal *Removal) (certain, possible bool) {
 	q, p, root := &r.query, removal.path, removal.along[0]
 	w := &removal.walker
 	*w = removalWalker{removal: removal, before: evaluation{root: root.before}, after: evaluation{root: root.after}}

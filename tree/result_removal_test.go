@@ -26,8 +26,8 @@ func TestRemovalThatChangesAResultIsSeen(t *testing.T) {
 				}
 				after := edit.Tree()
 				is := was.Next(before, after)
-				certain, possible := was.SeesRemoval(NewRemoval(p, before, after))
-				certainLater, possibleLater := is.SeesRemoval(NewRemoval(p, before, after))
+				certain, possible := Internals.SeesRemoval(was, Internals.NewRemoval(p, before, after))
+				certainLater, possibleLater := Internals.SeesRemoval(is, Internals.NewRemoval(p, before, after))
 				switch equal := is.Equal(was); {
 				case !equal && !possible && !possibleLater:
 					t.Fatalf("seed %d: %v misses the removal of %v", seed, q, p)

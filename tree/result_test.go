@@ -206,7 +206,7 @@ func (k *trackedQuery) share(w resultGenerator, now *Tree) Query {
 		return k.query
 	}
 	defer k.updateOrders(w, now)
-	return k.query.Share(func(o *Order) *Order {
+	return Internals.ShareOrder(k.query, func(o *Order) *Order {
 		k.orders = append(k.orders, o)
 		return o
 	})
@@ -254,13 +254,13 @@ func keepResults(t *testing.T, w resultGenerator, steps int) {
 			}
 		}
 		edit := before.Edit()
-		edit.KeepJournal()
+		Internals.KeepJournal(edit)
 		for range 1 + w.IntN(3) {
 			w.write(edit)
 			edit.Commit()
 		}
 		now := edit.Tree()
-		for _, write := range edit.Journal() {
+		for _, write := range Internals.Journal(edit) {
 			shadow(write, &matcher)
 		}
 		for _, k := range queries {
@@ -278,7 +278,7 @@ func shadow(write Write, m *Matcher[*trackedQuery]) {
 	m.Concerned(write, func(k *trackedQuery) { affected[k] = true })
 	for k := range affected {
 		edit := k.shadow.Edit()
-		edit.Redo(write)
+		Internals.Redo(edit, write)
 		k.shadow = edit.Tree()
 	}
 }
@@ -292,13 +292,13 @@ func (k *trackedQuery) check(t *testing.T, w resultGenerator, before, now *Tree)
 	value, exists := k.query.Eval(now)
 	k.updateOrders(w, now)
 	next := k.result.Next(before, now)
-	if work := k.query.MaxWork(now); work < math.MaxInt {
+	if work := Internals.MaxWork(k.query, now); work < math.MaxInt {
 		if _, _, err := k.query.EvalWithin(now, work); err != nil {
 			fail("MaxWork is too low: %v", err)
 		}
 	}
-	structure, built := next.Memory()
-	if wantStructure, wantBuilt := k.query.Result(now).Memory(); k.orders == nil && (structure != wantStructure || built != wantBuilt) {
+	structure, built := Internals.MemoryOfResult(next)
+	if wantStructure, wantBuilt := Internals.MemoryOfResult(k.query.Result(now)); k.orders == nil && (structure != wantStructure || built != wantBuilt) {
 		fail("memory %d and %d, afresh %d and %d", structure, built, wantStructure, wantBuilt)
 	}
 	if w.IntN(3) > 0 {

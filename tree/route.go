@@ -50,9 +50,7 @@ const (
 var noItems = New()
 
 // RouteOf returns the route of a query that filters the children or matches at its path, or nil if it has none.
-//
-// It is exported for gstate's own packages.
-func RouteOf(q Query) *Route {
+func (internals) RouteOf(q Query) *Route {
 	s := q.shape
 	if s == nil || s.selection == nil || s.selection.match.hasAnyKeys() || s.width > freeWidth || !s.incremental(nil) {
 		return nil
@@ -60,10 +58,8 @@ func RouteOf(q Query) *Route {
 	return newRoute(q.at, s.selection, false)
 }
 
-// RouteFor returns the route of the filter of [FilterFor], or nil if it has none or is invalid.
-//
-// It is exported for gstate's own packages.
-func RouteFor[T any](g Group, where Condition) *Route {
+// RouteFor returns the route of the filter of Internals.FilterFor, or nil if it has none or is invalid.
+func (internals) RouteFor[T any](g Group, where Condition) *Route {
 	return routeFor(reflect.TypeFor[T](), g, where)
 }
 
@@ -98,7 +94,7 @@ func newRoute(at Path, s *selection, typed bool) *Route {
 		r.alternatives = append(r.alternatives, newAlternative(slices.Concat(common, branch)))
 	}
 	slices.SortStableFunc(r.alternatives, func(a, b alternative) int { return strings.Compare(a.axis, b.axis) })
-	axis, values := appendString(fmt.Append(AppendPath(nil, at), typed, r.ManyKeys), s.match.String()), []byte(nil)
+	axis, values := appendString(fmt.Append(Internals.AppendPath(nil, at), typed, r.ManyKeys), s.match.String()), []byte(nil)
 	for i, a := range r.alternatives {
 		if !r.repeatsAxis(i) {
 			axis = appendString(axis, a.axis)
@@ -108,7 +104,7 @@ func newRoute(at Path, s *selection, typed bool) *Route {
 			r.ManyKeys = r.ManyKeys || t.set
 			values = binary.AppendUvarint(values, uint64(len(t.required)))
 			for _, v := range t.required {
-				values = AppendValue(values, v)
+				values = Internals.AppendValue(values, v)
 			}
 		}
 		r.Keys = a.appendRequiredKeys(r.Keys)
@@ -146,7 +142,7 @@ func newAlternative(equalities condition) alternative {
 		t := equality.routeTerm(equalities)
 		axis = t.field.spelling.appendKey(fmt.Append(appendString(axis, t.field.String()), t.set))
 		if t.field.view != nil {
-			axis = t.field.view.zero.AppendEquivalenceKey(axis)
+			axis = Internals.AppendEquivalenceKey(t.field.view.zero, axis)
 		}
 		a.terms = append(a.terms, t)
 	}

@@ -29,7 +29,7 @@ func (s keySum) withBytes(bytes []byte) keySum {
 
 func (s keySum) withValue(v Value) keySum {
 	var buf [64]byte
-	return s.withBytes(v.AppendEquivalenceKey(buf[:0]))
+	return s.withBytes(Internals.AppendEquivalenceKey(v, buf[:0]))
 }
 
 func (s keySum) withField(f operandValue) keySum {

@@ -118,12 +118,12 @@ func (g routeGenerator) routes(t *testing.T) []routedFilter {
 	for _, format := range []string{"rooms[%s]", ".[%s match rooms.*]"} {
 		q, err := ParseQueryText(fmt.Sprintf(format, text))
 		must(t, err)
-		routes = append(routes, routedFilter{RouteOf(q), fmt.Sprintf(format, text), q.shape.selection.where})
+		routes = append(routes, routedFilter{Internals.RouteOf(q), fmt.Sprintf(format, text), q.shape.selection.where})
 	}
-	rooms := ChildrenOf(Path{"rooms"})
+	rooms := Internals.ChildrenOf(Path{"rooms"})
 	s, err := Search{Where: where}.selection(planOf(reflect.TypeFor[routedRoom]()), rooms)
 	must(t, err)
-	routes = append(routes, routedFilter{RouteFor[routedRoom](rooms, where), "typed " + text, s.where})
+	routes = append(routes, routedFilter{Internals.RouteFor[routedRoom](rooms, where), "typed " + text, s.where})
 	return slices.DeleteFunc(routes, func(r routedFilter) bool { return r.Route == nil })
 }
 
@@ -150,7 +150,7 @@ func TestRouteKeysAgreeWithTheFilter(t *testing.T) {
 	for seed := range uint64(60) {
 		g, e := routeGenerator{rand.New(rand.NewPCG(seed, 0))}, New().Edit()
 		if seed%4 == 0 {
-			e.PackOnlyLeaves()
+			Internals.PackOnlyLeaves(e)
 		}
 		for _, field := range []string{"", "from", "to", "list", "members", "spec", "member"} {
 			must(t, e.Set(Path{"shared", field}, g.value(field)))

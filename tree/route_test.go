@@ -12,7 +12,7 @@ func routeOfText(t *testing.T, text string) *Route {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return RouteOf(q)
+	return Internals.RouteOf(q)
 }
 
 func TestMemberTestLeavesTheKeysToALongList(t *testing.T) {

@@ -21,9 +21,7 @@ type Searched struct {
 
 // SearchedBy returns what [Find] depends on, and takes as long as Find. It returns false if the search fails, if the
 // item at p is not an object, or if that item has a link, through which an entry can come to match without changing.
-//
-// It is exported for gstate's own packages.
-func SearchedBy[T any](t *Tree, p Path, search Search, indexes ...Index) (Searched, bool) {
+func (internals) SearchedBy[T any](t *Tree, p Path, search Search, indexes ...Index) (Searched, bool) {
 	return searchedBy(reflect.TypeFor[T](), t, p, search, indexes)
 }
 
@@ -66,9 +64,7 @@ func searchedBy(typ reflect.Type, t *Tree, p Path, search Search, indexes []Inde
 
 // SearchedFields returns a Searched that tests the same fields as the filter and order of q, but that no entry satisfies. So
 // its check fails only for a changed entry that q may read differently than a Go type does.
-//
-// It is exported for gstate's own packages.
-func SearchedFields(q Query) (Searched, error) {
+func (internals) SearchedFields(q Query) (Searched, error) {
 	never := []Condition{Not(Condition{})} // a query has no empty "$or"
 	seen := map[string]bool{}
 	which := q.outermost()

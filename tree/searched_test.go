@@ -61,7 +61,7 @@ func TestSearchCheckAgreesWithRepeatingTheSearch(t *testing.T) {
 		if r.IntN(3) == 0 {
 			_, search.After, _ = Find[hook](base, hooksPath, search)
 		}
-		searched, ok := SearchedBy[hook](base, hooksPath, search)
+		searched, ok := Internals.SearchedBy[hook](base, hooksPath, search)
 		if !ok {
 			if !odd {
 				t.Fatalf("seed %d: %+v has no Searched", seed, search)
@@ -71,7 +71,7 @@ func TestSearchCheckAgreesWithRepeatingTheSearch(t *testing.T) {
 		var err error
 		searched.Filter, err = ParseQuery([]byte(searched.Filter.String())) // as the members get it
 		must(t, err)
-		query, _ := FindReads[hook](base, hooksPath, search)
+		query, _ := Internals.FindReads[hook](base, hooksPath, search)
 		result, _ := query.Eval(base)
 		page := pageText(t, base, search)
 		for range 10 {
@@ -132,7 +132,7 @@ func TestSearchCheckRefusesWhatItCannotDecide(t *testing.T) {
 		edit := New().Edit()
 		must(t, edit.Set(Path{"hooks", "y", "tenant"}, StringValue("b")))
 		base := edit.Tree()
-		searched, _ := SearchedBy[hook](base, hooksPath, ofTenant)
+		searched, _ := Internals.SearchedBy[hook](base, hooksPath, ofTenant)
 		must(t, edit.Set(test.path, test.value))
 		edit.Commit()
 		check := SearchCheck{Work: test.work}
@@ -146,7 +146,7 @@ func TestSearchCheckRefusesWhatItCannotDecide(t *testing.T) {
 func TestSearchedByRefusesAMapWithALink(t *testing.T) {
 	edit := New().Edit()
 	must(t, edit.Set(Path{"hooks", "y", "tenant"}, LinkValue(Path{"name"})))
-	_, ok := SearchedBy[hook](edit.Tree(), hooksPath, Search{Where: Field("tenant").Equals("a")})
+	_, ok := Internals.SearchedBy[hook](edit.Tree(), hooksPath, Search{Where: Field("tenant").Equals("a")})
 	if ok {
 		t.Error("a write to the link's target would make the entry match without changing it")
 	}
@@ -169,7 +169,7 @@ func TestSearchCheckDoesNotDependOnTheLayout(t *testing.T) {
 		held, rounds := 0, tier.Pick(100, 400)
 		for round := range rounds {
 			base := live.Tree()
-			searched, _ := SearchedBy[hook](base, hooksPath, Search{Where: Field("tenant").Equals(fmt.Sprint(r.IntN(300)))})
+			searched, _ := Internals.SearchedBy[hook](base, hooksPath, Search{Where: Field("tenant").Equals(fmt.Sprint(r.IntN(300)))})
 			for range r.IntN(80) {
 				switch key := r.IntN(size * 3 / 2); r.IntN(8) {
 				case 0:
@@ -225,7 +225,7 @@ func BenchmarkSearchCheck(b *testing.B) {
 				putTenant(b, edit, i, i)
 			}
 			base := edit.Tree()
-			searched, _ := SearchedBy[hook](base, hooksPath, Search{Where: Field("tenant").Equals("new")})
+			searched, _ := Internals.SearchedBy[hook](base, hooksPath, Search{Where: Field("tenant").Equals("new")})
 			for i := range 10 {
 				putTenant(b, edit, i*79_199%size, -1)
 			}

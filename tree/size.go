@@ -45,15 +45,13 @@ func (s *Size) add(v Value) {
 	}
 }
 
-// SkipValue passes over the value that [AppendValue] wrote at the start of src,
+// SkipValue passes over the value that Internals.AppendValue wrote at the start of src,
 // without allocating, and returns the remaining bytes. It counts the items of the
 // value, with each key of a link as one more, and those that are arrays or objects.
 //
-// SkipValue does not validate. For input that [ConsumeValue] rejects, the counts
+// SkipValue does not validate. For input that Internals.ConsumeValue rejects, the counts
 // cover at least what ConsumeValue builds before it fails, and rest may be nil.
-//
-// It is exported for gstate's own packages.
-func SkipValue(src []byte) (items, parents int, rest []byte) {
+func (internals) SkipValue(src []byte) (items, parents int, rest []byte) {
 	s := skipper{src: src, items: 1}
 	if s.skip(0); s.err != nil {
 		return s.items, s.parents, nil

@@ -25,11 +25,11 @@ func TestSpliceEqualsSettingTheWholeArray(t *testing.T) {
 		from, tail := w.IntN(len(old)+1), draw(w.IntN(2)*w.IntN(150))
 
 		spliced, set, redone := before.Edit(), before.Edit(), before.Edit()
-		spliced.KeepJournal()
+		Internals.KeepJournal(spliced)
 		must(t, spliced.Splice(at, from, ArrayValue(tail...)))
 		must(t, set.Set(at, ArrayValue(append(old[:from], tail...)...)))
-		for _, write := range spliced.Journal() {
-			redone.Redo(write)
+		for _, write := range Internals.Journal(spliced) {
+			Internals.Redo(redone, write)
 		}
 		check(t, spliced.Tree())
 		check(t, set.Tree())
@@ -42,11 +42,11 @@ func TestSpliceEqualsSettingTheWholeArray(t *testing.T) {
 // A watch replays only the writes that concern it, so the array may be missing.
 func TestRedoOfASpliceWithoutTheArray(t *testing.T) {
 	e := New().Edit()
-	e.KeepJournal()
+	Internals.KeepJournal(e)
 	must(t, e.Set(Path{"list"}, ArrayValue(IntValue(0), IntValue(1), IntValue(2))))
 	must(t, e.Splice(Path{"list"}, 1, ArrayValue(IntValue(7))))
 	partial := New().Edit()
-	partial.Redo(e.Journal()[1])
+	Internals.Redo(partial, Internals.Journal(e)[1])
 	if item, _ := partial.Tree().Get(Path{"list", "1"}); item.Value().Int() != 7 {
 		t.Errorf("got %v, want 7 at list.1", partial.Tree().Root().Value())
 	}
@@ -106,17 +106,17 @@ func TestMeasuresAndEncodersAgreeWithTheTree(t *testing.T) {
 		e := New().Edit()
 		must(t, e.Set(Path{""}, v))
 		item, _ := e.Get(Path{""})
-		size, encoded := v.Size(), AppendValue(nil, v)
+		size, encoded := v.Size(), Internals.AppendValue(nil, v)
 		if size.Items != item.Count()+1 || size.Bytes != item.Bytes() {
 			t.Fatalf("seed %d: size %+v, want %d items and %d bytes", seed, size, item.Count()+1, item.Bytes())
 		}
-		if items, parents, rest := SkipValue(append(encoded, 1)); items < size.Items || parents != size.Parents || len(rest) != 1 {
+		if items, parents, rest := Internals.SkipValue(append(encoded, 1)); items < size.Items || parents != size.Parents || len(rest) != 1 {
 			t.Fatalf("seed %d: skipped %d items and %d parents up to %d bytes, want %+v", seed, items, parents, len(rest), size)
 		}
 		var written bytes.Buffer
-		must(t, WriteValue(&written, v))
-		appended, complete := AppendItem(nil, item, len(encoded))
-		_, fits := AppendItem(nil, item, len(encoded)-1)
+		must(t, Internals.WriteValue(&written, v))
+		appended, complete := Internals.AppendItem(nil, item, len(encoded))
+		_, fits := Internals.AppendItem(nil, item, len(encoded)-1)
 		if !bytes.Equal(written.Bytes(), encoded) || !bytes.Equal(appended, encoded) || !complete || fits {
 			t.Fatalf("seed %d: the encodings differ; complete %t, fits in less %t", seed, complete, fits)
 		}

@@ -29,7 +29,7 @@ func randomPast(t testing.TB, seed uint64) (changes []pastChange, last *Tree) {
 	}
 	wide["a"], wide["b"] = w.value(2), w.value(2)
 	edit := New().Edit()
-	edit.KeepJournal()
+	Internals.KeepJournal(edit)
 	for range 25 {
 		for range 1 + w.IntN(3) {
 			switch w.IntN(12) {
@@ -53,17 +53,17 @@ func randomPast(t testing.TB, seed uint64) (changes []pastChange, last *Tree) {
 	}
 	last = edit.Tree()
 	again := New().Edit()
-	for _, write := range edit.Journal() {
+	for _, write := range Internals.Journal(edit) {
 		if len(changes) == 0 || changes[len(changes)-1].revision != write.Revision {
 			changes = append(changes, pastChange{before: again.Tree(), revision: write.Revision})
 		}
-		encoded, _ := AppendWrite(nil, write, math.MaxInt)
+		encoded, _ := Internals.AppendWrite(nil, write, math.MaxInt)
 		decoded, err := EncodedWrite(encoded).Decode(write.Revision)
 		must(t, err)
 		if decoded.existingDepth != write.existingDepth {
 			t.Fatalf("seed %d: existing depth %d, want %d", seed, decoded.existingDepth, write.existingDepth)
 		}
-		again.Redo(decoded)
+		Internals.Redo(again, decoded)
 		changes[len(changes)-1].writes = append(changes[len(changes)-1].writes, encoded)
 	}
 	if again.Tree().Digest() != last.Digest() {
@@ -78,7 +78,7 @@ func TestUndoReproducesEveryEarlierTree(t *testing.T) {
 		stepwise, direct := last.Edit(), last.Edit()
 		for _, change := range slices.Backward(changes) {
 			for _, write := range slices.Backward(change.writes) {
-				must(t, errors.Join(stepwise.Undo(write, change.revision), direct.Undo(write, change.revision)))
+				must(t, errors.Join(Internals.Undo(stepwise, write, change.revision), Internals.Undo(direct, write, change.revision)))
 			}
 			got := stepwise.Tree()
 			if check(t, got); got.Digest() != change.before.Digest() || got.Root().Newest() != change.before.Root().Newest() {
@@ -107,7 +107,7 @@ func (c pastChange) narrowed(t *testing.T, p Path) (writes []EncodedWrite) {
 
 func wantSameItem(t *testing.T, what string, got, want *Tree, p Path) {
 	t.Helper()
-	if got, want := got.Extract(0, p), want.Extract(0, p); got.Digest() != want.Digest() {
+	if got, want := Internals.Extract(got, 0, p), Internals.Extract(want, 0, p); got.Digest() != want.Digest() {
 		t.Fatalf("%s: %v is %v, want %v", what, p, got.Root().Value(), want.Root().Value())
 	}
 }
@@ -117,11 +117,11 @@ func TestUndoOfNarrowedWritesReproducesTheItem(t *testing.T) {
 	for seed := range uint64(tier.Pick(30, 150)) {
 		changes, last := randomPast(t, seed)
 		for _, path := range narrowingPaths {
-			edit := last.Extract(last.Revision(), path).Edit()
+			edit := Internals.Extract(last, last.Revision(), path).Edit()
 			for _, change := range slices.Backward(changes) {
 				what, empty, complete := fmt.Sprint("seed ", seed, ", before revision ", change.revision), New().Edit(), false
 				for _, write := range slices.Backward(change.narrowed(t, path)) {
-					must(t, errors.Join(edit.Undo(write, change.revision), empty.Undo(write, change.revision)))
+					must(t, errors.Join(Internals.Undo(edit, write, change.revision), Internals.Undo(empty, write, change.revision)))
 					complete = complete || write.Replaces(path)
 				}
 				if wantSameItem(t, what, edit.Tree(), change.before, path); complete {
@@ -148,12 +148,12 @@ func TestRedoOfNarrowedWritesReproducesTheItem(t *testing.T) {
 				for _, encoded := range change.narrowed(t, path) {
 					write, err := encoded.Decode(change.revision)
 					must(t, err)
-					encodedFirst.Redo(write)
+					Internals.Redo(encodedFirst, write)
 				}
 				for _, encoded := range change.writes {
 					write, _ := encoded.Decode(change.revision)
 					if write, affects := write.Narrow(path); affects {
-						decodedFirst.Redo(write)
+						Internals.Redo(decodedFirst, write)
 					}
 				}
 			}
@@ -170,15 +170,15 @@ func TestItemIsRestoredAfterASiblingRecreatedItsParent(t *testing.T) {
 	}
 	must(t, edit.Set(item, IntValue(2)))
 	before := edit.Tree()
-	edit.KeepJournal()
+	Internals.KeepJournal(edit)
 	must(t, errors.Join(edit.Replace(Path{"a"}, ObjectValue(nil)), edit.Set(Path{"a", "b", "sibling"}, IntValue(3))))
 	undone, change := edit.Tree().Edit(), pastChange{}
-	for _, write := range edit.Journal() {
-		encoded, _ := AppendWrite(nil, write, math.MaxInt)
+	for _, write := range Internals.Journal(edit) {
+		encoded, _ := Internals.AppendWrite(nil, write, math.MaxInt)
 		change.writes = append(change.writes, encoded)
 	}
 	for _, write := range slices.Backward(change.narrowed(t, item)) {
-		must(t, undone.Undo(write, 2))
+		must(t, Internals.Undo(undone, write, 2))
 	}
 	wantSameItem(t, "undone", undone.Tree(), before, item)
 }
@@ -209,13 +209,13 @@ func TestExtractKeepsOnlyTheGivenItems(t *testing.T) {
 		edit.Commit()
 	}
 	whole := edit.Tree()
-	part := whole.Extract(7, Path{"a", "x"}, Path{"a", "x", "deep"}, Path{"missing"}, Path{"b", "below"})
+	part := Internals.Extract(whole, 7, Path{"a", "x"}, Path{"a", "x", "deep"}, Path{"missing"}, Path{"b", "below"})
 	check(t, part)
 	got, _ := part.Get(Path{"a", "x"})
 	if text := part.Root().Value().String(); text != `{"a":{"x":{"deep":1}}}` || part.Revision() != 7 || got.Created() != 1 {
 		t.Errorf("got %s at revision %d, created at %d", text, part.Revision(), got.Created())
 	}
-	if whole.Extract(3, Path{"b"}, nil).Digest() != whole.Digest() {
+	if Internals.Extract(whole, 3, Path{"b"}, nil).Digest() != whole.Digest() {
 		t.Error("the empty path does not extract the whole tree")
 	}
 }
@@ -226,10 +226,10 @@ func TestAppendWriteGivesUpOnALargeRemoval(t *testing.T) {
 		must(t, edit.Set(Path{"big", fmt.Sprint(i)}, IntValue(1)))
 	}
 	edit = edit.Tree().Edit()
-	edit.KeepJournal()
+	Internals.KeepJournal(edit)
 	must(t, edit.Remove(Path{"big"}))
 	edit.Tree()
-	if encoded, complete := AppendWrite(nil, edit.Journal()[0], 1000); complete || len(encoded) > 0 {
+	if encoded, complete := Internals.AppendWrite(nil, Internals.Journal(edit)[0], 1000); complete || len(encoded) > 0 {
 		t.Errorf("encoded %d bytes, complete: %t", len(encoded), complete)
 	}
 }
@@ -247,13 +247,13 @@ func FuzzEncodedWrite(f *testing.F) {
 		}
 		write.Replaces(Path{"a", "b"})
 		write.DecodeMemory()
-		last.Edit().UndoMemory(write)
+		Internals.UndoMemory(last.Edit(), write)
 		decoded, err := write.Decode(100)
 		if err == nil {
-			last.Edit().Redo(decoded)
+			Internals.Redo(last.Edit(), decoded)
 		}
 		edit := last.Edit()
-		if err = cmp.Or(err, edit.Undo(write, 100)); err == nil {
+		if err = cmp.Or(err, Internals.Undo(edit, write, 100)); err == nil {
 			edit.Tree()
 		} else if !errors.Is(err, ErrCorrupt) {
 			t.Fatal(err)
@@ -267,12 +267,12 @@ func TestEncodingALargeRemovalAllocatesOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	edit = edit.Tree().Edit()
-	edit.KeepJournal()
+	Internals.KeepJournal(edit)
 	if err := edit.Remove(Path{"list"}); err != nil {
 		t.Fatal(err)
 	}
 	edit.Tree()
-	if allocations := testing.AllocsPerRun(1, func() { AppendWrite(make([]byte, 0, 100), edit.Journal()[0], 1<<30) }); allocations > 4 {
+	if allocations := testing.AllocsPerRun(1, func() { Internals.AppendWrite(make([]byte, 0, 100), Internals.Journal(edit)[0], 1<<30) }); allocations > 4 {
 		t.Errorf("%v allocations", allocations)
 	}
 }
@@ -287,22 +287,22 @@ func TestUndoMemoryIsCloseToTheGrowthOfALongRun(t *testing.T) {
 		must(t, e.Set(at(i), IntValue(0)))
 	}
 	e = e.Tree().Edit()
-	e.KeepJournal()
+	Internals.KeepJournal(e)
 	for i := range items {
 		must(t, e.Set(at(i*7919%items), IntValue(1)))
 		e.Commit()
 	}
 	last := e.Tree()
 	draft, estimate := last.Edit(), int64(0)
-	for n, write := range slices.Backward(e.Journal()) {
-		encoded, _ := AppendWrite(nil, write, math.MaxInt)
-		estimate += draft.UndoMemory(encoded)
-		must(t, draft.Undo(encoded, write.Revision))
+	for n, write := range slices.Backward(Internals.Journal(e)) {
+		encoded, _ := Internals.AppendWrite(nil, write, math.MaxInt)
+		estimate += Internals.UndoMemory(draft, encoded)
+		must(t, Internals.Undo(draft, encoded, write.Revision))
 		if n%1999 != 0 {
 			continue
 		}
 		root, _ := draft.Get(nil)
-		if grown := root.MemoryBeyond(last.Root()); estimate < grown*3/4 || n == 0 && estimate > 2*grown {
+		if grown := Internals.MemoryBeyond(root, last.Root()); estimate < grown*3/4 || n == 0 && estimate > 2*grown {
 			t.Fatalf("with %d writes left, the estimates add up to %d bytes, and the draft has grown by %d", n, estimate, grown)
 		}
 	}

@@ -22,10 +22,8 @@ func (v Value) Validate() error { return strictRules.validate(v, MaxDepth) }
 func (v Value) ValidateAt(p Path) error { return strictRules.validate(v, MaxDepth-len(p)) }
 
 // AssumeDecoded promises that all keys and leaves that the draft is given are valid, as those from
-// [ConsumePath] and [ConsumeValue] are. Operations then check only the depth of what they write.
-//
-// It is exported for gstate's own packages.
-func (e *Edit) AssumeDecoded() { e.decoded = true }
+// Internals.ConsumePath and Internals.ConsumeValue are. Operations then check only the depth of what they write.
+func (internals) AssumeDecoded(e *Edit) { e.decoded = true }
 
 // nestsWithin reports whether v has at most the given levels of descendants.
 func (v Value) nestsWithin(levels int) bool {

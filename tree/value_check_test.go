@@ -13,7 +13,7 @@ func TestEditThatAssumesDecodedInputStillChecksTheDepth(t *testing.T) {
 			p, v := slices.Repeat(Path{"k"}, keys), innermost
 			for levels := 0; keys+levels <= MaxDepth+2; levels++ {
 				trusting := New().Edit()
-				trusting.AssumeDecoded()
+				Internals.AssumeDecoded(trusting)
 				got, want := trusting.Set(p, v), New().Edit().Set(p, v)
 				if fmt.Sprint(got) != fmt.Sprint(want) || errors.Is(got, ErrTooLarge) != (keys+levels > MaxDepth) {
 					t.Errorf("%d levels at %d keys: got %v, want %v", levels, keys, got, want)

@@ -24,11 +24,9 @@ const (
 // AppendValue appends the binary encoding of v to dst and returns the extended
 // slice. The encoding is self-delimiting and canonical: equal values have identical
 // bytes. It has no version of its own; a new kind gets a new tag, which older
-// decoders reject. AppendValue does not validate v; [ConsumeValue] rejects the
+// decoders reject. AppendValue does not validate v; Internals.ConsumeValue rejects the
 // encoding of an invalid value.
-//
-// It is exported for gstate's own packages.
-func AppendValue(dst []byte, v Value) []byte {
+func (internals) AppendValue(dst []byte, v Value) []byte {
 	switch v.Kind() {
 	case Bool:
 		return append(dst, tagFalse+byte(v.num))
@@ -41,17 +39,17 @@ func AppendValue(dst []byte, v Value) []byte {
 	case Bytes:
 		return appendString(append(dst, tagBytes), v.rawBytes())
 	case Link:
-		return AppendPath(append(dst, tagLink), v.target())
+		return Internals.AppendPath(append(dst, tagLink), v.target())
 	case Array:
 		dst = binary.AppendUvarint(append(dst, tagArray), v.num)
 		for _, element := range v.elements() {
-			dst = AppendValue(dst, element)
+			dst = Internals.AppendValue(dst, element)
 		}
 		return dst
 	case Object:
 		dst = binary.AppendUvarint(append(dst, tagObject), v.num)
 		for _, m := range v.members() {
-			dst = AppendValue(appendString(dst, m.key), m.value)
+			dst = Internals.AppendValue(appendString(dst, m.key), m.value)
 		}
 		return dst
 	default:
@@ -59,11 +57,9 @@ func AppendValue(dst []byte, v Value) []byte {
 	}
 }
 
-// WriteValue writes the encoding of [AppendValue] to w in pieces, so its memory does
+// WriteValue writes the encoding of Internals.AppendValue to w in pieces, so its memory does
 // not grow with v. It returns the first error of w.
-//
-// It is exported for gstate's own packages.
-func WriteValue(w io.Writer, v Value) error {
+func (internals) WriteValue(w io.Writer, v Value) error {
 	buf, err := writeValue(w, nil, v)
 	if err == nil {
 		_, err = w.Write(buf)
@@ -96,22 +92,20 @@ func writeValue(w io.Writer, buf []byte, v Value) (_ []byte, err error) {
 			}
 		}
 	default:
-		buf = AppendValue(buf, v)
+		buf = Internals.AppendValue(buf, v)
 	}
 	return buf, nil
 }
 
-// AppendItem is like [AppendValue] for the value of item, which it does not build.
+// AppendItem is like Internals.AppendValue for the value of item, which it does not build.
 // It gives up, and complete is false, once the result would be longer than limit.
-//
-// It is exported for gstate's own packages.
-func AppendItem(dst []byte, item Item, limit int) (result []byte, complete bool) {
+func (internals) AppendItem(dst []byte, item Item, limit int) (result []byte, complete bool) {
 	kind := item.Kind()
 	if kind < Array {
 		if len(dst)+item.Value().Len() > limit {
 			return dst, false
 		}
-		dst = AppendValue(dst, item.Value())
+		dst = Internals.AppendValue(dst, item.Value())
 		return dst, len(dst) <= limit
 	}
 	tag := byte(tagObject)
@@ -123,20 +117,18 @@ func AppendItem(dst []byte, item Item, limit int) (result []byte, complete bool)
 		if kind == Object {
 			dst = appendString(dst, key)
 		}
-		if dst, complete = AppendItem(dst, child, limit); !complete {
+		if dst, complete = Internals.AppendItem(dst, child, limit); !complete {
 			return dst, false
 		}
 	}
 	return dst, len(dst) <= limit
 }
 
-// ConsumeValue decodes a value written by [AppendValue] from the start of src and
+// ConsumeValue decodes a value written by Internals.AppendValue from the start of src and
 // returns it with the remaining bytes. It accepts only canonical encodings of valid
 // values, and allocates in proportion to len(src). The error wraps [ErrCorrupt].
 // The value shares no memory with src, but rest does.
-//
-// It is exported for gstate's own packages.
-func ConsumeValue(src []byte) (v Value, rest []byte, err error) {
+func (internals) ConsumeValue(src []byte) (v Value, rest []byte, err error) {
 	s := scanner{src: src}
 	v = s.wholeValue()
 	if s.err != nil {

@@ -13,13 +13,13 @@ import (
 func TestValueEncodingRoundTrip(t *testing.T) {
 	for _, text := range everyKind {
 		v := parse(t, text)
-		form := AppendValue(nil, v)
-		got, rest, err := ConsumeValue(append(bytes.Clone(form), "rest"...))
+		form := Internals.AppendValue(nil, v)
+		got, rest, err := Internals.ConsumeValue(append(bytes.Clone(form), "rest"...))
 		if err != nil || !got.Equal(v) || string(rest) != "rest" {
 			t.Errorf("%v reads as %v, %q, %v", v, got, rest, err)
 		}
 		for n := range form {
-			if got, rest, err := ConsumeValue(form[:n]); !errors.Is(err, ErrCorrupt) || len(rest) != n {
+			if got, rest, err := Internals.ConsumeValue(form[:n]); !errors.Is(err, ErrCorrupt) || len(rest) != n {
 				t.Errorf("%v cut to %d bytes reads as %v, %v", v, n, got, err)
 			}
 		}
@@ -29,7 +29,7 @@ func TestValueEncodingRoundTrip(t *testing.T) {
 func TestValueEncodingIsStable(t *testing.T) {
 	v := parse(t, `{"a":[null,false,true,-3,1.5,"s",{"_":"$bytes","base64":"AA=="}]}`)
 	want := "\x08\x01\x01a\x07\x07\x00\x01\x02\x03\x05\x04\x3f\xf8\x00\x00\x00\x00\x00\x00\x05\x01s\x06\x01\x00"
-	if got := AppendValue(nil, v); string(got) != want {
+	if got := Internals.AppendValue(nil, v); string(got) != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -37,7 +37,7 @@ func TestValueEncodingIsStable(t *testing.T) {
 func TestLinkEncodingIsStable(t *testing.T) {
 	v := parse(t, `[{"_":"$ref","path":""},{"_":"$ref","path":"a.\"x.y\""}]`)
 	want := "\x07\x02\x09\x00\x09\x02\x01a\x03x.y"
-	if got := AppendValue(nil, v); string(got) != want {
+	if got := Internals.AppendValue(nil, v); string(got) != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -72,11 +72,11 @@ func TestConsumeValueErrors(t *testing.T) {
 		{"a key twice", tagged(tagObject, 2, "\x01a\x00\x01a\x00")},
 		{"a reserved key", tagged(tagObject, 1, "\x01_\x00")},
 		{"a key that is not UTF-8", tagged(tagObject, 1, "\x01\xff\x00")},
-		{"nesting that is too deep", AppendValue(nil, nested(MaxDepth+1))},
+		{"nesting that is too deep", Internals.AppendValue(nil, nested(MaxDepth+1))},
 		{"nesting far too deep", bytes.Repeat([]byte{tagArray, 1}, 1_000_000)},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if v, _, err := ConsumeValue(test.src); !errors.Is(err, ErrCorrupt) {
+			if v, _, err := Internals.ConsumeValue(test.src); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("got %v, %v", v, err)
 			}
 		})
@@ -92,7 +92,7 @@ func TestConsumeValueAllocationIsBounded(t *testing.T) {
 	src = append(src, make([]byte, 1<<16)...)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	if _, _, err := ConsumeValue(src); !errors.Is(err, ErrCorrupt) {
+	if _, _, err := Internals.ConsumeValue(src); !errors.Is(err, ErrCorrupt) {
 		t.Fatalf("got %v", err)
 	}
 	runtime.ReadMemStats(&after)
@@ -103,10 +103,10 @@ func TestConsumeValueAllocationIsBounded(t *testing.T) {
 
 func FuzzConsumeValue(f *testing.F) {
 	for _, text := range everyKind {
-		f.Add(AppendValue(nil, parse(f, text)))
+		f.Add(Internals.AppendValue(nil, parse(f, text)))
 	}
 	f.Fuzz(func(t *testing.T, src []byte) {
-		v, rest, err := ConsumeValue(src)
+		v, rest, err := Internals.ConsumeValue(src)
 		if err != nil {
 			if !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("error of no kind: %v", err)
@@ -114,7 +114,7 @@ func FuzzConsumeValue(f *testing.F) {
 			return
 		}
 		must(t, v.Validate())
-		if form := append(AppendValue(nil, v), rest...); !bytes.Equal(form, src) {
+		if form := append(Internals.AppendValue(nil, v), rest...); !bytes.Equal(form, src) {
 			t.Fatalf("%x reads as %v, which is %x", src, v, form)
 		}
 	})

@@ -32,7 +32,7 @@ func TestEmbeddedFieldUnderItsOldKeyIsNotReadAsEmpty(t *testing.T) {
 
 func TestQueriesAndSearchesFollowTagOptions(t *testing.T) {
 	tr := treeOf(t, `{"hooks":{"a":{"id":"a","city":"Oslo","ID":{"city":"Bern","code":1}},"b":{"id":"b","city":"Rome","work":{"city":"Graz"}}}}`)
-	query, err := QueryFor[embeddingRecord](Group{at: hooksPath}, Condition{})
+	query, err := Internals.QueryFor[embeddingRecord](Group{at: hooksPath}, Condition{})
 	must(t, err)
 	got, _ := query.Eval(tr)
 	if got.String() != `{"a":{"ID":{"city":"Bern"},"city":"Oslo","id":"a"},"b":{"city":"Rome","id":"b","work":{"city":"Graz"}}}` {
@@ -47,7 +47,7 @@ func TestQueriesAndSearchesFollowTagOptions(t *testing.T) {
 	type strict struct {
 		ID string `json:"id,case:strict"`
 	}
-	query, err = QueryFor[strict](Group{at: hooksPath}, Condition{})
+	query, err = Internals.QueryFor[strict](Group{at: hooksPath}, Condition{})
 	must(t, err)
 	portable, err := ParseQuery([]byte(query.String()))
 	must(t, err)

@@ -13,7 +13,7 @@ func TestDecodedKeysDoNotDependOnEarlierOnes(t *testing.T) {
 	for i := range 3000 {
 		key := fmt.Sprint(strings.Repeat("k", i%(2*maxCachedKeyBytes)), i%1000)
 		want := ObjectValue(map[string]Value{"": IntValue(1), "name": {}, key: fieldsOf(i%(2*maxPackedChildren), mixedField)})
-		if got, _, err := ConsumeValue(AppendValue(nil, want)); err != nil || !got.Equal(want) {
+		if got, _, err := Internals.ConsumeValue(Internals.AppendValue(nil, want)); err != nil || !got.Equal(want) {
 			t.Fatalf("got %v and error %v, want %v", got, err, want)
 		}
 	}
@@ -21,9 +21,9 @@ func TestDecodedKeysDoNotDependOnEarlierOnes(t *testing.T) {
 
 func TestInvalidKeyIsRejectedEachTime(t *testing.T) {
 	for _, key := range []string{mapKey, anchorKey, "\xff"} {
-		encoded := AppendValue(nil, ObjectValue(map[string]Value{key: {}}))
+		encoded := Internals.AppendValue(nil, ObjectValue(map[string]Value{key: {}}))
 		for range 10 {
-			if v, _, err := ConsumeValue(encoded); !errors.Is(err, ErrCorrupt) {
+			if v, _, err := Internals.ConsumeValue(encoded); !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("key %q: got %v and error %v", key, v, err)
 			}
 		}
@@ -37,7 +37,7 @@ func TestPartOfADecodedValueKeepsNothingElseAlive(t *testing.T) {
 	before := int64(liveHeap())
 	for i := range values {
 		key := fmt.Sprint("key", i)
-		v, _, err := ConsumeValue(AppendValue(nil, ObjectValue(map[string]Value{
+		v, _, err := Internals.ConsumeValue(Internals.AppendValue(nil, ObjectValue(map[string]Value{
 			key: StringValue("text"), "link": LinkValue(Path{"target"}), "large": StringValue(strings.Repeat("x", 2000)),
 		})))
 		must(t, err)

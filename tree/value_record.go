@@ -8,9 +8,7 @@ import (
 // FieldsOf returns the keys that the struct t, or the struct to which t points, declares, in the order of [CompareKeys].
 // It returns none for a type with a marshal method. plain reports that t reads and writes no other key: it is a struct
 // without a marshal or unmarshal method, and embeds neither [Unknown] nor a map. The caller must not modify names.
-//
-// It is exported for gstate's own packages.
-func FieldsOf(t reflect.Type) (names []string, plain bool) {
+func (internals) FieldsOf(t reflect.Type) (names []string, plain bool) {
 	p := planOf(t).pointee()
 	if p.kind != reflect.Struct || p.marshal != byKind {
 		return nil, false

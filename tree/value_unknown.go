@@ -50,7 +50,7 @@ func (p *typePlan) decodeUnknown(v reflect.Value, members []member) {
 	v.SetZero()
 	if members != nil {
 		var buf [128]byte
-		v.Addr().Interface().(*Unknown).object = new(string(AppendValue(buf[:0], objectOf(members))))
+		v.Addr().Interface().(*Unknown).object = new(string(Internals.AppendValue(buf[:0], objectOf(members))))
 	}
 }
 
@@ -68,7 +68,7 @@ func (p *typePlan) unknownMembers(v reflect.Value, depth int) ([]member, error) 
 	if unknown.object == nil {
 		return nil, nil
 	}
-	object, _, err := ConsumeValue(unsafe.Slice(unsafe.StringData(*unknown.object), len(*unknown.object)))
+	object, _, err := Internals.ConsumeValue(unsafe.Slice(unsafe.StringData(*unknown.object), len(*unknown.object)))
 	if err != nil { // Decode was given an invalid value
 		return nil, fmt.Errorf("unknown fields of %v: %w: %v", p.typ, ErrInvalid, err)
 	}

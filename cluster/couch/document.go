@@ -295,7 +295,7 @@ func (d document) content() tree.Value {
 // grows and again into its row.
 func (d document) memory() int64 {
 	item := d.source()
-	return item.UnpackedMemory() + 4*int64(item.Bytes())
+	return tree.Internals.UnpackedMemory(item) + 4*int64(item.Bytes())
 }
 
 // body returns the document's JSON. It includes _revisions if revisions is set.

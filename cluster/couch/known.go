@@ -106,7 +106,7 @@ func contentSum(object tree.Value) string {
 	text := make([]byte, 0, usualDocumentBytes)
 	for key, member := range object.Members() {
 		if !strings.HasPrefix(key, "_") {
-			text = tree.AppendValue(tree.AppendValue(text, tree.StringValue(key)), member)
+			text = tree.Internals.AppendValue(tree.Internals.AppendValue(text, tree.StringValue(key)), member)
 		}
 	}
 	sum := sha256.Sum256(text)

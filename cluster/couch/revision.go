@@ -99,7 +99,7 @@ const usualDocumentBytes = 256
 // the content, so the same change gets the same ID on every node, also in another release.
 func (h history) next(content tree.Value, deleted bool) history {
 	why := strconv.AppendBool(make([]byte, 0, usualDocumentBytes), deleted)
-	return h.extend(h.generation+1, string(tree.AppendValue(why, content)))
+	return h.extend(h.generation+1, string(tree.Internals.AppendValue(why, content)))
 }
 
 // sumMark ends the ID of a revision that was made by edited. It tells such an ID from the hashes of

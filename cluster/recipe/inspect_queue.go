@@ -160,7 +160,7 @@ func (in *Inspector) Tasks(path tree.Path, state TaskState, after string, limit 
 			passed++
 		default:
 			tasks = append(tasks, task.info())
-			bytes += min(task.item.EncodedBytes(), maxPageBytes/32)
+			bytes += min(tree.Internals.EncodedBytes(task.item), maxPageBytes/32)
 		}
 	}
 	return tasks, "", nil

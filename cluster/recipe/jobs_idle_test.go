@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/queuelayout"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/internal/testkit/tier"
 )
@@ -38,7 +39,7 @@ func expectWorkers(t *testing.T, node *cluster.Node, ids ...string) {
 	if listed := slices.Collect(node.Declarations(cluster.DeclarationFilter{})); len(listed) != 1 || !listed[0].Path.Equal(queuePath) || !within.Path.Equal(queuePath) {
 		t.Errorf("the declarations are %v, and the tasks lie within %v", listed, within)
 	}
-	if listed := slices.Collect(recipe.MonitorNode(node).RecentDeclarations(cluster.DeclarationFilter{})); len(listed) != 1 || !listed[0].Path.Equal(queuePath) {
+	if listed := slices.Collect(nodehook.Open(node.Internals()).RecentDeclarations(cluster.DeclarationFilter{})); len(listed) != 1 || !listed[0].Path.Equal(queuePath) {
 		t.Errorf("the recipes are %v", listed)
 	}
 }

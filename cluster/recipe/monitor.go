@@ -1,13 +1,13 @@
 package recipe
 
 import (
-	"iter"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/tree"
 )
 
@@ -17,8 +17,6 @@ type MonitorNode interface {
 	OperatorNode
 	// Status reports whether the node is ready.
 	Status() cluster.Status
-	// RecentDeclarations yields the declared paths, and the empty queues that were in use recently.
-	RecentDeclarations(filter cluster.DeclarationFilter) iter.Seq[cluster.Declaration]
 	// QueueRates returns the throughput of a queue.
 	QueueRates(path tree.Path) (cluster.QueueRates, bool)
 }
@@ -98,7 +96,7 @@ func (m *Monitor) scan(in *Inspector) []cluster.Metric {
 	reconcilers := newSeries(reconcilerGauges)
 	paths, running := map[string]int{}, map[string]bool{}
 	var locks lockTotals
-	for d := range m.node.RecentDeclarations(cluster.DeclarationFilter{}) {
+	for d := range nodehook.Open(m.node.Internals()).RecentDeclarations(cluster.DeclarationFilter{}) {
 		paths[d.Kind]++
 		in.visited++
 		switch d.Kind {

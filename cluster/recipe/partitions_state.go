@@ -81,7 +81,7 @@ func (o *ownership) update(t *tree.Tree) (changes ownershipChanges) {
 		changes = o.readInstances()
 	}
 	before, depth := o.claimTree, len(o.recipe.owners)
-	o.claimTree = t.Extract(t.Revision(), o.recipe.owners) // t must not stay in memory
+	o.claimTree = tree.Internals.Extract(t, t.Revision(), o.recipe.owners) // t must not stay in memory
 	for change := range tree.DiffAt(before, o.claimTree, o.recipe.owners) {
 		if len(change.Path) != depth+1 {
 			continue

@@ -137,7 +137,9 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 // maxMovedBytes leaves room for the rest of the write that moves a task, which may take 4 MiB.
 const maxMovedBytes = 3 << 20
 
-func movable(value tree.Value) bool { return len(tree.AppendValue(nil, value)) <= maxMovedBytes }
+func movable(value tree.Value) bool {
+	return len(tree.Internals.AppendValue(nil, value)) <= maxMovedBytes
+}
 
 // move returns the operations that store value under the task's key in another parent, and remove the
 // task. Every claim increments the deliveries, so an unchanged number means no claim in between.

@@ -204,7 +204,7 @@ func (s *sweep) batch(now time.Time, from *taskCursor, size int) (tasks []stored
 			continue
 		}
 		// The size also bounds a deletion, because the history has to store what it removes.
-		if bytes += task.item.EncodedBytes(); len(tasks) == size || len(tasks) > 0 && bytes > maxBatchBytes {
+		if bytes += tree.Internals.EncodedBytes(task.item); len(tasks) == size || len(tasks) > 0 && bytes > maxBatchBytes {
 			return tasks, new(task.cursor)
 		}
 		tasks = append(tasks, task)

@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/tree"
 )
@@ -46,7 +47,7 @@ func TestEachNodeCountsEachTaskOnce(t *testing.T) {
 			if got := countedTasks(c.Node(id), queuePath); got != "3 put, 3 done, 1 dead" {
 				t.Errorf("%s counts %s", id, got)
 			}
-			if got := slices.Collect(recipe.MonitorNode(c.Node(id)).RecentDeclarations(cluster.DeclarationFilter{})); len(got) != 1 || !got[0].Path.Equal(queuePath) {
+			if got := slices.Collect(nodehook.Open(c.Node(id).Internals()).RecentDeclarations(cluster.DeclarationFilter{})); len(got) != 1 || !got[0].Path.Equal(queuePath) {
 				t.Errorf("%s lists %v", id, got)
 			}
 		}
@@ -83,7 +84,7 @@ func TestEmptyQueuesAreListedInOrder(t *testing.T) {
 		var got []string
 		var filter cluster.DeclarationFilter
 		for range 7 {
-			for filter.After = range recipe.MonitorNode(node).RecentDeclarations(filter) {
+			for filter.After = range nodehook.Open(node.Internals()).RecentDeclarations(filter) {
 				got = append(got, filter.After.Path.String())
 				break
 			}

@@ -159,7 +159,7 @@ func (t *Task) acknowledge() []cluster.Op {
 // values. Such an acknowledgement drains the queue, and needs room only for containers and lifetimes.
 func (t *Task) paysFor(ops []cluster.Op, full *cluster.QuotaError) bool {
 	item, _ := t.queue.node.Tree().Get(t.parent().Child(t.key))
-	return t.parent().HasPrefix(full.Path) && t.queue.host().Stores(ops) <= item.UnpackedMemory()
+	return t.parent().HasPrefix(full.Path) && t.queue.host().Stores(ops) <= tree.Internals.UnpackedMemory(item)
 }
 
 // Nack cancels the task's context and makes the task available again after

@@ -92,11 +92,11 @@ func reads(query tree.Query, path tree.Path) (affected bool) {
 	edit := tree.New().Edit()
 	_ = edit.Set(path, tree.StringValue("before"))
 	edit = edit.Tree().Edit() // a tree in which all ancestors of path exist
-	edit.KeepJournal()
+	tree.Internals.KeepJournal(edit)
 	_ = edit.Set(path, tree.StringValue("after"))
 	var matcher tree.Matcher[bool]
 	matcher.Add(query.Result(tree.New()), true)
-	for _, write := range edit.Journal() {
+	for _, write := range tree.Internals.Journal(edit) {
 		matcher.Concerned(write, func(bool) { affected = true })
 	}
 	return affected

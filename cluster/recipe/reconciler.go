@@ -74,9 +74,9 @@ type entrySet struct {
 func entrySetOf(collection any) (s entrySet, err error) {
 	switch c := collection.(type) {
 	case interface{ Pattern() string }:
-		s.Group, err = tree.ParseGroup(c.Pattern())
+		s.Group, err = tree.Internals.ParseGroup(c.Pattern())
 	case interface{ Path() tree.Path }:
-		s.Group, s.isMap, err = tree.ChildrenOf(c.Path()), true, c.Path().Validate()
+		s.Group, s.isMap, err = tree.Internals.ChildrenOf(c.Path()), true, c.Path().Validate()
 	default:
 		err = fmt.Errorf("%w: the entries are a %T, expected a cluster.Map or a cluster.Group", cluster.ErrInvalid, collection)
 	}

@@ -67,7 +67,7 @@ func (d *dependency) appendAffected(affected []*reconciledEntry, old, now tree.I
 		}
 		return affected
 	}
-	for change := range tree.ChildrenOf(nil).Diff(old, now) {
+	for change := range tree.Internals.ChildrenOf(nil).Diff(old, now) {
 		if child := d.children[change.Key]; child != nil {
 			was, is := change.Items()
 			affected = child.appendAffected(affected, was, is)

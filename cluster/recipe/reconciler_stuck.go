@@ -92,10 +92,10 @@ func childValue(item tree.Item, key string) tree.Value {
 func collectionOf(stored tree.Item) (tree.Group, error) {
 	text := childValue(stored, "collection").Str()
 	if !childValue(stored, "map").Bool() {
-		return tree.ParseGroup(text)
+		return tree.Internals.ParseGroup(text)
 	}
 	path, err := tree.ParsePath(text)
-	return tree.ChildrenOf(path), err
+	return tree.Internals.ChildrenOf(path), err
 }
 
 // StuckEntries returns the entries of the [Reconciler] at path that have hung or failed for the longest, with the hung ones

@@ -43,10 +43,10 @@ func readsTheSame(query tree.Query, before, after *tree.Tree) bool {
 	if before == after {
 		return true
 	}
-	if query.CoversLinks(before) {
+	if tree.Internals.CoversLinks(query, before) {
 		return false
 	}
-	for _, path := range query.Reads(tree.New(), 0) {
+	for _, path := range tree.Internals.QueryReads(query, tree.New(), 0) {
 		was, existed := before.Get(path)
 		is, exists := after.Get(path)
 		if existed != exists || exists && was.Newest() != is.Newest() {

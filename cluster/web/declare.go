@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/requestparse"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/web/api"
 )
 
@@ -50,7 +51,7 @@ func (h *handler) recipes(ctx context.Context, c *call) error {
 	size := 0
 	list := h.node.Declarations
 	if states.in != nil {
-		list = h.node.RecentDeclarations
+		list = nodehook.Open(h.node.Internals()).RecentDeclarations
 	}
 	for d := range list(cluster.DeclarationFilter{Kind: c.kind, Prefix: path, After: c.after}) {
 		if n := len(page.Recipes); n == c.limit || size > maxRecipeListBytes || states.full() {

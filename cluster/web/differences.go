@@ -23,7 +23,7 @@ func listedDifferences(old, next tree.Item, path tree.Path) iter.Seq[tree.Change
 				}
 				at := change.Path[:depth]
 				examined := last.Path != nil && last.Path.HasPrefix(at)
-				if !examined && a.Kind() == tree.Array && tree.ElementsMoved(a, b) {
+				if !examined && a.Kind() == tree.Array && tree.Internals.ElementsMoved(a, b) {
 					change = tree.Change{Path: append(tree.Path{}, at...), Old: a, New: b}
 				}
 			}

@@ -43,10 +43,6 @@ func (*fakeNode) Declarations(cluster.DeclarationFilter) iter.Seq[cluster.Declar
 	return func(func(cluster.Declaration) bool) {}
 }
 
-func (n *fakeNode) RecentDeclarations(filter cluster.DeclarationFilter) iter.Seq[cluster.Declaration] {
-	return n.Declarations(filter)
-}
-
 func (*fakeNode) Internals() cluster.Internals { return sealLike(cluster.Internals{}, fakeInternals{}) }
 
 // sealLike infers the type of the sealed methods, which package cluster does not export.
@@ -55,6 +51,10 @@ func sealLike[Methods any](_ nodehook.Sealed[Methods], methods any) nodehook.Sea
 }
 
 type fakeInternals struct{}
+
+func (fakeInternals) RecentDeclarations(cluster.DeclarationFilter) iter.Seq[cluster.Declaration] {
+	return func(func(cluster.Declaration) bool) {}
+}
 
 func (fakeInternals) Node() *cluster.Node                                 { return nil }
 func (fakeInternals) Queues() *queuelayout.Host[cluster.Op]               { return nil }

@@ -150,7 +150,7 @@ type selection struct {
 	followLinks bool
 }
 
-var zeroQueryKey = tree.Query{}.Key()
+var zeroQueryKey = tree.Internals.QueryKey(tree.Query{})
 
 // choose calls the service's function. path is the argument for Select.
 func (f *feed) choose(r *http.Request, path tree.Path) (_ *selection, err error) {
@@ -184,7 +184,7 @@ func (f *feed) choose(r *http.Request, path tree.Path) (_ *selection, err error)
 		s.queries = append(s.queries, views[name])
 	}
 	for _, query := range s.queries {
-		s.keys = append(s.keys, query.Key())
+		s.keys = append(s.keys, tree.Internals.QueryKey(query))
 	}
 	if slices.Contains(s.keys, zeroQueryKey) {
 		return nil, errZeroQuery

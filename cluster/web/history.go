@@ -120,7 +120,7 @@ func (h *handler) history(ctx context.Context, c *call) error {
 		}
 	}
 	item, _ := current.Get(path)
-	page.ItemBytes, page.MaxChangeBytes = item.EncodedBytes(), h.node.HistoryLimit()
+	page.ItemBytes, page.MaxChangeBytes = tree.Internals.EncodedBytes(item), h.node.HistoryLimit()
 	page.Oldest = h.node.Status().Remembered
 	// The changes may come from another member. A cluster that began with a restore has no revision before that.
 	if n := len(page.Changes); n > 0 {

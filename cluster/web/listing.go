@@ -22,7 +22,7 @@ const (
 
 func entryOf(key string, item tree.Item) api.Entry {
 	e := api.Entry{
-		Key: key, Kind: item.Kind().String(), Length: item.Len(), Items: item.Count(), Memory: item.StoredMemory(),
+		Key: key, Kind: item.Kind().String(), Length: item.Len(), Items: item.Count(), Memory: tree.Internals.StoredMemory(item),
 		Created: item.Created(), Modified: item.Newest(), Version: item.Version(),
 	}
 	if !item.IsLeaf() {

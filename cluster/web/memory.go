@@ -16,7 +16,7 @@ const listedMemory = 320
 
 // reserveEvaluation waits for the memory to evaluate query on t and to send its result.
 func (h *handler) reserveEvaluation(ctx context.Context, c *call, query tree.Query, t *tree.Tree, indexes []tree.Index) error {
-	bound := query.EvaluateMemory(t, h.cfg.MaxQueryWork, indexes...)
+	bound := tree.Internals.EvaluateMemory(query, t, h.cfg.MaxQueryWork, indexes...)
 	err := c.memory.CheckBound(bound)
 	if err == nil {
 		err = c.memory.Buffer(ctx, bound)

@@ -36,7 +36,7 @@ func (h *handler) query(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	result, err := h.evaluate(ctx, c, query, t, query.ChooseIndexes(h.indexesFor(query))...)
+	result, err := h.evaluate(ctx, c, query, t, tree.Internals.ChooseIndexes(query, h.indexesFor(query))...)
 	if err != nil {
 		return err
 	}

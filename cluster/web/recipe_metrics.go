@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -37,7 +38,7 @@ func (h *handler) addRates(recipes []api.Recipe) {
 func (h *handler) findRecent(in *recipe.Inspector, path tree.Path) (cluster.Declaration, error) {
 	d, err := in.Find(path)
 	if err != nil {
-		for first := range h.node.RecentDeclarations(cluster.DeclarationFilter{Kind: recipe.KindQueue, Prefix: path}) {
+		for first := range nodehook.Open(h.node.Internals()).RecentDeclarations(cluster.DeclarationFilter{Kind: recipe.KindQueue, Prefix: path}) {
 			if first.Path.Equal(path) {
 				return first, nil
 			}

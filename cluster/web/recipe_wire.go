@@ -18,7 +18,7 @@ const maxShownValueBytes, maxShownTextBytes = 4096, 1024
 
 // shownBytes returns the size of a value in a listing, or 0 if the listing omits it.
 func shownBytes(item tree.Item) int64 {
-	if size := item.EncodedBytes(); size <= maxShownValueBytes {
+	if size := tree.Internals.EncodedBytes(item); size <= maxShownValueBytes {
 		return size
 	}
 	return 0
@@ -26,7 +26,7 @@ func shownBytes(item tree.Item) int64 {
 
 func shownValue(item tree.Item) json.RawMessage {
 	var text bytes.Buffer
-	if item.EncodedBytes() > maxShownValueBytes || item.WriteJSON(&text) != nil {
+	if tree.Internals.EncodedBytes(item) > maxShownValueBytes || item.WriteJSON(&text) != nil {
 		return nil
 	}
 	return text.Bytes()

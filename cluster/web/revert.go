@@ -182,5 +182,5 @@ func (h *handler) onlyRecipesChanged(ctx context.Context, path tree.Path, since 
 		return false
 	}
 	undo, err := h.node.PlanRevert(ctx, path, since)
-	return err == nil && tree.HaveEqualValues(undo.Old, undo.New)
+	return err == nil && tree.Internals.HaveEqualValues(undo.Old, undo.New)
 }

@@ -123,7 +123,7 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (re
 	}
 	// With OnlyRevisions the query has no shape, and events carry no data. A query with a bound on
 	// its work reads only its own path, and a page of it need not sort all children to prove that.
-	bounded := func() bool { return query.MaxWork(t) <= min(h.cfg.MaxQueryWork, math.MaxInt-1) }
+	bounded := func() bool { return tree.Internals.MaxWork(query, t) <= min(h.cfg.MaxQueryWork, math.MaxInt-1) }
 	if c.onlyRevisions || bounded() {
 		return release, nil
 	}
@@ -131,15 +131,15 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (re
 	// with the node's indexes.
 	internals := nodehook.Open(h.node.Internals())
 	own, release, err := internals.Narrow(ctx, query)
-	if own != nil && !query.MayFollowLinks(own) {
+	if own != nil && !tree.Internals.MayFollowLinks(query, own) {
 		t = own
 	}
 	if err != nil || bounded() {
 		return release, err
 	}
 	// An index must not admit a watch that scans its collection.
-	indexes := query.ChooseIndexes(h.indexesFor(query))
-	if indexes != nil && !query.WithIndexes(internals.Indexes).StartsWithin(t, h.cfg.MaxQueryWork) {
+	indexes := tree.Internals.ChooseIndexes(query, h.indexesFor(query))
+	if indexes != nil && !tree.Internals.StartsWithin(tree.Internals.WithIndexes(query, internals.Indexes), t, h.cfg.MaxQueryWork) {
 		indexes = nil
 	}
 	_, err = h.evaluate(ctx, c, query, t, indexes...)

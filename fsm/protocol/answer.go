@@ -174,7 +174,7 @@ func (a *Answer) AddResult(place int, result tree.Value) {
 }
 
 // An Answer is encoded as Code and Else (1 byte each), Revision, At and Detail
-// (uvarints), and the list of Results, each by tree.AppendValue.
+// (uvarints), and the list of Results, each by tree.Internals.AppendValue.
 
 // AppendAnswer appends the encoded answer to dst.
 func AppendAnswer(dst []byte, a Answer) []byte {
@@ -184,7 +184,7 @@ func AppendAnswer(dst []byte, a Answer) []byte {
 	dst = binary.AppendUvarint(dst, a.Detail)
 	dst = binary.AppendUvarint(dst, uint64(len(a.Results)))
 	for _, result := range a.Results {
-		dst = tree.AppendValue(dst, result)
+		dst = tree.Internals.AppendValue(dst, result)
 	}
 	return dst
 }

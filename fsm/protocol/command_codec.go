@@ -62,7 +62,7 @@ func AppendBody(dst []byte, t Transaction) []byte {
 
 func appendCondition(dst []byte, c Condition) []byte {
 	dst = append(dst, byte(c.Kind))
-	dst = tree.AppendPath(dst, c.Path)
+	dst = tree.Internals.AppendPath(dst, c.Path)
 	switch {
 	case c.Kind == CondFieldsUnmodified:
 		dst = appendNames(binary.AppendUvarint(binary.AppendUvarint(dst, c.Revision), c.Stored), c.Fields)
@@ -71,7 +71,7 @@ func appendCondition(dst []byte, c Condition) []byte {
 	case c.Kind.CarriesRevision():
 		dst = binary.AppendUvarint(dst, c.Revision)
 	case c.Kind == CondEquals:
-		dst = tree.AppendValue(dst, c.Value)
+		dst = tree.Internals.AppendValue(dst, c.Value)
 	case c.Kind == CondResult:
 		query := c.Query.String()
 		dst = binary.AppendUvarint(dst, uint64(len(query)))
@@ -95,16 +95,16 @@ func AppendOperations(dst []byte, operations []Operation) []byte {
 			dst = append(dst, keepsPrefix, byte(o.Keeps))
 		}
 		dst = append(dst, byte(o.Kind))
-		dst = tree.AppendPath(dst, o.Path)
+		dst = tree.Internals.AppendPath(dst, o.Path)
 		if o.Kind.CarriesValue() {
-			dst = tree.AppendValue(dst, o.Value)
+			dst = tree.Internals.AppendValue(dst, o.Value)
 		}
 		if o.Keeps.Any() {
 			dst = appendNames(dst, o.Omitted)
 		}
 		switch o.Kind {
 		case OpKeepWhile:
-			dst = tree.AppendPath(dst, o.Keeper)
+			dst = tree.Internals.AppendPath(dst, o.Keeper)
 		case OpOnLeave:
 			dst = AppendOperations(dst, o.Leave)
 		}
@@ -113,7 +113,7 @@ func AppendOperations(dst []byte, operations []Operation) []byte {
 }
 
 // appendNames appends the names of fields. They are encoded as a path is, but the list may be longer.
-func appendNames(dst []byte, names []string) []byte { return tree.AppendPath(dst, names) }
+func appendNames(dst []byte, names []string) []byte { return tree.Internals.AppendPath(dst, names) }
 
 func (d *Decoder) names() []string {
 	return ReadList(d, MaxFields, decodeText)

@@ -175,7 +175,7 @@ func (c *Condition) validate(from provenance) error {
 	}
 	switch c.Kind {
 	case CondResult:
-		return c.Query.CheckPortable()
+		return tree.Internals.CheckPortable(c.Query)
 	case CondEquals:
 		return c.Value.Validate()
 	case CondSearched:
@@ -195,6 +195,6 @@ func SumResult(value tree.Value, exists bool) ResultSum {
 	}
 	hash := sha256.New()
 	hash.Write([]byte{1})
-	_ = tree.WriteValue(hash, value) // hash writes never fail
+	_ = tree.Internals.WriteValue(hash, value) // hash writes never fail
 	return ResultSum(hash.Sum(nil))
 }

@@ -17,7 +17,7 @@ func validateSearched(s *tree.Searched) error {
 	case len(s.Found) > maxFound:
 		return fmt.Errorf("%w: a searched condition has %d keys, the limit is %d", tree.ErrTooLarge, len(s.Found), maxFound)
 	}
-	return s.Filter.CheckPortable()
+	return tree.Internals.CheckPortable(s.Filter)
 }
 
 func appendSearched(dst []byte, s *tree.Searched) []byte {

@@ -133,7 +133,7 @@ func (d *Decoder) path() tree.Path {
 	if path := d.shortPath(); path != nil {
 		return path
 	}
-	path, rest, err := tree.ConsumePath(d.Rest)
+	path, rest, err := tree.Internals.ConsumePath(d.Rest)
 	if err != nil {
 		d.Fail(err)
 		return nil
@@ -143,7 +143,7 @@ func (d *Decoder) path() tree.Path {
 }
 
 func (d *Decoder) value() tree.Value {
-	value, rest, err := tree.ConsumeValue(d.Rest)
+	value, rest, err := tree.Internals.ConsumeValue(d.Rest)
 	if err != nil {
 		d.Fail(err)
 		return tree.Value{}

@@ -129,7 +129,7 @@ func (e *Estimator) OnLeaveMemory() (memory DeferredMemory) {
 		case kind == OpExpire:
 			memory.Narrow += recordMemory(written+createdKeyBytes) + LeaseMemory
 		case kind.Grows() && kind != OpDifference:
-			memory.Narrow += items*tree.EstimateMemory(1, extra) + tree.EstimateMemory(0, size+createdKeyBytes)
+			memory.Narrow += items*tree.Internals.EstimateMemory(1, extra) + tree.Internals.EstimateMemory(0, size+createdKeyBytes)
 			unpacking := NarrowModel.MaxUnpacking(kind, int(parents))
 			memory.Add(DeferredMemory{Narrow: unpacking, Wide: OwnModel.MaxUnpacking(kind, int(parents)) - unpacking})
 		default:
@@ -171,7 +171,7 @@ func (e *Estimator) skipNames() {
 
 // SkipValue skips a value and returns its number of items, the arrays and objects among them, and their cost.
 func (e *Estimator) SkipValue() (items, parents, cost int64) {
-	all, inner, rest := tree.SkipValue(e.Rest)
+	all, inner, rest := tree.Internals.SkipValue(e.Rest)
 	e.Rest = rest
 	return int64(all), int64(inner), int64(all)*ItemCost + int64(inner)*ParentCost
 }
@@ -207,7 +207,7 @@ func (e *Estimator) operation() (kind OperationKind, size OperationSize, parents
 	if kind.CarriesValue() {
 		value := e.Rest
 		items, inner, cost := e.SkipValue()
-		size.value = items*tree.EstimateMemory(1, maxDecodedExcess) + tree.EstimateMemory(0, len(value)-len(e.Rest))
+		size.value = items*tree.Internals.EstimateMemory(1, maxDecodedExcess) + tree.Internals.EstimateMemory(0, len(value)-len(e.Rest))
 		e.growth.Consumes = e.growth.Consumes || kind == OpDeclare && encodedNeed(value) != NeedNone
 		size.elements, parents, e.Cost = items-1, int(inner), e.Cost+cost
 	}

@@ -16,7 +16,7 @@ func TestEstimateDoesNotWrapAt32Bits(t *testing.T) {
 	// Each of the nested arrays claims as many elements as there are bytes after the last.
 	const depth, claimed = 16, 2 << 20
 	body := []byte{0, 1, byte(OpSet), 0} // no conditions, and one operation on the root
-	arrayTag := tree.AppendValue(nil, tree.ArrayValue())[0]
+	arrayTag := tree.Internals.AppendValue(nil, tree.ArrayValue())[0]
 	for range depth {
 		body = binary.AppendUvarint(append(body, arrayTag), claimed)
 	}

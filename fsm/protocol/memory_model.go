@@ -6,8 +6,8 @@ import "example.com/gstate/tree"
 // Admission uses the earlier models as upper bounds of this release's.
 //
 //	level    items
-//	0 to 4   Every item has its own record; see [tree.Item.UnpackedMemory].
-//	5 and 6  Small objects and arrays are packed; see [tree.Item.NarrowMemory].
+//	0 to 4   Every item has its own record; see tree.Internals.UnpackedMemory.
+//	5 and 6  Small objects and arrays are packed; see tree.Internals.NarrowMemory.
 //	7 to 9   Objects and arrays of up to 60 children and 4 KiB are packed; see [tree.Item.Memory].
 //
 // The memory of lifetimes depends on the feature level of the state instead, which determines their layout.

@@ -38,13 +38,13 @@ func Price(kind OperationKind, size OperationSize) int64 {
 	case OpHoldHistory:
 		return path.cursor()
 	case OpDeclare:
-		return tree.EstimateMemory(int(path.keys)+2, len(IndexDeclared)+MaxKindBytes+path.Encoded()+8)
+		return tree.Internals.EstimateMemory(int(path.keys)+2, len(IndexDeclared)+MaxKindBytes+path.Encoded()+8)
 	case OpDifference:
 	case OpAppend, OpCreate:
 		return path.generatedChild().items() + size.value
 	case OpUnion:
 		// The new elements may get longer keys than they have in the operand.
-		return path.items() + size.value + size.elements*tree.EstimateMemory(0, MaxIndexBytes+1)
+		return path.items() + size.value + size.elements*tree.Internals.EstimateMemory(0, MaxIndexBytes+1)
 	default:
 		if kind.Grows() {
 			return path.items() + size.value
@@ -59,7 +59,7 @@ const createdKeyBytes, MaxIndexBytes = 22, 19
 // Upper bounds of the memory of entries in the lifetime index.
 var (
 	// keyedEntryMemory is for an entry whose key is a record key, and FieldMemory for any other.
-	keyedEntryMemory, FieldMemory = tree.EstimateMemory(1, 80), tree.EstimateMemory(1, 24)
+	keyedEntryMemory, FieldMemory = tree.Internals.EstimateMemory(1, 80), tree.Internals.EstimateMemory(1, 24)
 	// ScheduleMemory is for a lease's entry in "due", with a list of its own.
 	ScheduleMemory = keyedEntryMemory + FieldMemory
 	// LeaseMemory is all that a lease adds to a record.
@@ -84,7 +84,7 @@ type OperationSize struct {
 func (m MemoryModel) SizeOf(o Operation) OperationSize {
 	size := OperationSize{path: SizeOfPath(o.Path), owner: SizeOfPath(o.Keeper)}
 	if o.Kind.CarriesValue() {
-		size.value, size.elements = o.Value.UnpackedMemoryAt(""), int64(o.Value.Len())
+		size.value, size.elements = tree.Internals.UnpackedMemoryAt(o.Value, ""), int64(o.Value.Len())
 	}
 	if len(o.Leave) > 0 {
 		size.OnLeave = m.Registered(AppendOperations(nil, o.Leave))
@@ -98,7 +98,7 @@ func (m MemoryModel) Registered(encoded []byte) int64 {
 	if m <= NarrowModel {
 		deferred.Wide = 0
 	}
-	return FieldMemory + tree.EstimateMemory(0, len(encoded)) + deferred.Narrow + deferred.Wide
+	return FieldMemory + tree.Internals.EstimateMemory(0, len(encoded)) + deferred.Narrow + deferred.Wide
 }
 
 // PathSize is the number of keys in a path, and their total length.
@@ -118,11 +118,13 @@ func SizeOfPath(path tree.Path) PathSize {
 // generatedChild returns the size of the path of a child that OpAppend or OpCreate adds.
 func (p PathSize) generatedChild() PathSize { return PathSize{p.keys + 1, p.Bytes + createdKeyBytes} }
 
-// Encoded returns an upper bound of the size of the path, as tree.AppendPath encodes it.
+// Encoded returns an upper bound of the size of the path, as tree.Internals.AppendPath encodes it.
 func (p PathSize) Encoded() int { return 1 + 2*int(p.keys) + p.Bytes }
 
 // items returns the memory of the path's parents and of all its keys. The extra byte is for rounding.
-func (p PathSize) items() int64 { return tree.EstimateMemory(max(int(p.keys)-1, 0), p.Bytes+1) }
+func (p PathSize) items() int64 {
+	return tree.Internals.EstimateMemory(max(int(p.keys)-1, 0), p.Bytes+1)
+}
 
 // Record returns the memory of an empty lifetime record for the path.
 func (p PathSize) Record() int64 { return recordMemory(p.Encoded()) + p.LongKey() }
@@ -133,7 +135,7 @@ func (p PathSize) LongKey() int64 {
 	if bytes > MaxPlainKey {
 		bytes = MaxRecordKey
 	}
-	return max(tree.EstimateMemory(1, bytes+9)-keyedEntryMemory, 0) // with a number, and a byte for rounding
+	return max(tree.Internals.EstimateMemory(1, bytes+9)-keyedEntryMemory, 0) // with a number, and a byte for rounding
 }
 
 // Link returns the memory of the entries that link the item at the path and its owner.
@@ -142,7 +144,7 @@ func (p PathSize) Link(owner PathSize) int64 { return ownerMemory + p.LongKey() 
 // Leased returns the memory of a record that has only a lease, at the given feature level.
 func (p PathSize) Leased(level Level) int64 {
 	if level >= OrderedLevel && p.Encoded() <= MaxPlainKey {
-		return tree.EstimateMemory(1, p.Encoded()+CompactBytes) + OrderedScheduleMemory
+		return tree.Internals.EstimateMemory(1, p.Encoded()+CompactBytes) + OrderedScheduleMemory
 	}
 	return p.Record() + LeaseMemory
 }
@@ -154,14 +156,18 @@ func (p PathSize) Cascade() int64 { return (p.keys + 1) * (2*keyedEntryMemory + 
 func (p PathSize) Quota() int64 { return p.Record() + p.ParsedQuota() }
 
 // ParsedQuota returns the memory of a quota in the trie of quotaNode, which has a map for each key.
-func (p PathSize) ParsedQuota() int64 { return tree.EstimateMemory(2*int(p.keys), p.Encoded()) }
+func (p PathSize) ParsedQuota() int64 {
+	return tree.Internals.EstimateMemory(2*int(p.keys), p.Encoded())
+}
 
 // cursor returns the memory of a cursor at the path.
-func (p PathSize) cursor() int64 { return keyedEntryMemory + tree.EstimateMemory(0, p.Encoded()) }
+func (p PathSize) cursor() int64 {
+	return keyedEntryMemory + tree.Internals.EstimateMemory(0, p.Encoded())
+}
 
 // recordMemory returns the memory of an empty lifetime record whose encoded path has the given size.
 func recordMemory(pathBytes int) int64 {
-	return keyedEntryMemory + 2*FieldMemory + tree.EstimateMemory(0, pathBytes)
+	return keyedEntryMemory + 2*FieldMemory + tree.Internals.EstimateMemory(0, pathBytes)
 }
 
 // The lifetime index has one trie of declared paths for each kind:

@@ -69,7 +69,7 @@ func (e *QuotaError) Answer(operations []Operation, first int, otherwise bool) A
 // value encodes e for Answer.Results.
 func (e *QuotaError) value() tree.Value {
 	fields := map[string]tree.Value{
-		"path":  tree.BytesValue(tree.AppendPath(nil, e.Path)),
+		"path":  tree.BytesValue(tree.Internals.AppendPath(nil, e.Path)),
 		"what":  tree.StringValue(e.What),
 		"would": tree.IntValue(int64(e.Would)),
 		"limit": tree.IntValue(int64(e.Limit)),
@@ -89,7 +89,7 @@ func quotaError(results []tree.Value) error {
 		member, _ := results[0].Get(name)
 		return member
 	}
-	path, _, err := tree.ConsumePath(get("path").Bytes())
+	path, _, err := tree.Internals.ConsumePath(get("path").Bytes())
 	if err != nil {
 		return ErrQuota
 	}

@@ -23,7 +23,7 @@ func TestQuotaErrorRoundTrip(t *testing.T) {
 
 // quotaOn returns the operation that sets the quota of a path or pattern.
 func quotaOn(t *testing.T, text string, quota Quota) Operation {
-	group, err := tree.ParseGroup(text)
+	group, err := tree.Internals.ParseGroup(text)
 	if err != nil {
 		t.Fatal(err)
 	}

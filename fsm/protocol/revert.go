@@ -36,7 +36,7 @@ func EncodeRevert(r Revert, conditions []Condition) ([]byte, error) {
 		return nil, err
 	}
 	body, err := EncodeApplyStaged(r.Parts, r.Memory, conditions)
-	return append(tree.AppendPath(binary.AppendUvarint(nil, r.Floor), r.Path), body...), err
+	return append(tree.Internals.AppendPath(binary.AppendUvarint(nil, r.Floor), r.Path), body...), err
 }
 
 // revertSectionBytes is the size at which WriteRevert begins a new checksummed section.
@@ -57,9 +57,9 @@ func WriteRevert(w io.Writer, path tree.Path, operations iter.Seq[Operation]) er
 			shared++
 		}
 		previous, o.Path = o.Path, o.Path[shared:]
-		section = tree.AppendPath(append(binary.AppendUvarint(section, uint64(shared)), byte(o.Kind)), o.Path)
+		section = tree.Internals.AppendPath(append(binary.AppendUvarint(section, uint64(shared)), byte(o.Kind)), o.Path)
 		if o.Kind.CarriesValue() {
-			section = tree.AppendValue(section, o.Value)
+			section = tree.Internals.AppendValue(section, o.Value)
 		}
 		if len(section) >= revertSectionBytes {
 			if _, err := w.Write(AppendChecksummed(nil, section)); err != nil {

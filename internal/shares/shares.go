@@ -96,7 +96,7 @@ func Divide(budget int64) Shares {
 
 		Replay:      max(budget/16, command),
 		Change:      part(stateCopies, command, MaxChange),
-		BodyValues:  budget / stateCopies / tree.EstimateMemory(1, 0),
+		BodyValues:  budget / stateCopies / tree.Internals.EstimateMemory(1, 0),
 		Connections: int(part(connectionBytes, MinConnections, MaxConnections)),
 	}
 }

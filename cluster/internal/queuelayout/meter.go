@@ -106,7 +106,7 @@ func (m *Meter) restart(before, after *fsm.State) {
 }
 
 func (m *Meter) find(path tree.Path) *queue {
-	m.key = tree.AppendPath(m.key[:0], path)
+	m.key = tree.Internals.AppendPath(m.key[:0], path)
 	return m.queues[string(m.key)]
 }
 

@@ -91,7 +91,7 @@ func (c childChanges) memory() (bytes int64) {
 		if r == nil {
 			continue
 		}
-		_, value := r.Memory()
+		_, value := tree.Internals.MemoryOfResult(r)
 		if unbuilt += value; value == 0 && r.Exists() {
 			built, _ := r.Value()
 			bytes += changeMemory

@@ -22,7 +22,7 @@ type collections struct {
 // The part of a shape that a Go type describes has no filter, so it counts as a whole value.
 func shapeOf(query tree.Query) any {
 	var form any
-	_ = json.Unmarshal([]byte(query.Untyped().String()), &form) // that text is always JSON
+	_ = json.Unmarshal([]byte(tree.Internals.Untyped(query).String()), &form) // that text is always JSON
 	if at, _ := form.(map[string]any); at["_"] == "$at" {
 		return at["query"]
 	}

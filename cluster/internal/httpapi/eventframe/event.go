@@ -237,7 +237,7 @@ func IsLarge(e cluster.Event) bool {
 		return !jsonwrite.Fits(e.Value, jsonwrite.BufferBytes)
 	}
 	large := func(r *tree.Result) bool {
-		structure, value := r.Memory()
+		structure, value := tree.Internals.MemoryOfResult(r)
 		return structure+value > jsonwrite.BufferBytes
 	}
 	return large(now) || previous != nil && large(previous)

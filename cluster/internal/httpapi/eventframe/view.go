@@ -87,7 +87,7 @@ func (v *View) steps(e cluster.Event, before tree.Value) []step {
 		return stepsTo(e, before)
 	}
 	if !v.NeedsValues() {
-		rows, aligned := now.ListSplices(previous)
+		rows, aligned := tree.Internals.ListSplices(now, previous)
 		if aligned {
 			return splicePatch(rows)
 		}

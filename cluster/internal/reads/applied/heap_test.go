@@ -27,12 +27,12 @@ func TestScatteredBulkWritesStayWithinTheLimit(t *testing.T) {
 			members[fmt.Sprint("u", i)] = tree.IntValue(1)
 		}
 		edit := p.Tree().Edit()
-		edit.KeepJournal()
+		tree.Internals.KeepJournal(edit)
 		if err := edit.Set(tree.Path{"users"}, tree.ObjectValue(members)); err != nil {
 			t.Fatal(err)
 		}
 		after := edit.Tree()
-		p.Publish(fsm.State{Settings: tree.New(), Tree: after, Changes: []fsm.Change{{Revision: after.Revision(), Writes: edit.Journal()}}})
+		p.Publish(fsm.State{Settings: tree.New(), Tree: after, Changes: []fsm.Change{{Revision: after.Revision(), Writes: tree.Internals.Journal(edit)}}})
 	}
 	with, current := liveHeap(), p.Tree()
 	runtime.KeepAlive(p)

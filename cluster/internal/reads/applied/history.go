@@ -114,7 +114,7 @@ func memoryOf(before *tree.Tree, state fsm.State) (bytes int) {
 		bytes, bulk = bytes+changeBytes+size, bulk || size > changeBytes && isBulk(change)
 	}
 	if bulk && before != nil {
-		bytes = max(bytes, int(min(before.MemoryNotIn(state.Tree), 1<<30)))
+		bytes = max(bytes, int(min(tree.Internals.MemoryNotIn(before, state.Tree), 1<<30)))
 	}
 	return bytes
 }

@@ -121,11 +121,11 @@ func (d *Draft) recentSteps(ctx context.Context, segment applied.Segment, revisi
 			for _, write := range change.Writes {
 				for _, p := range d.scope {
 					if narrowed, affects := write.Narrow(p); affects {
-						bytes += d.edit.RedoMemory(narrowed)
+						bytes += tree.Internals.RedoMemory(d.edit, narrowed)
 						if err := d.memory.Grow(ctx, bytes); err != nil {
 							return nil, err
 						}
-						d.edit.Redo(narrowed)
+						tree.Internals.Redo(d.edit, narrowed)
 					}
 				}
 			}

@@ -58,7 +58,7 @@ func newCrowd(t *testing.T, changes int, mirror bool) *crowd {
 
 func (c *crowd) checkTreeAt(revision uint64, path tree.Path) {
 	got, err := c.treeAt(revision, path)
-	if err != nil || got.Digest() != c.source.states[revision].Tree.Extract(revision, path).Digest() {
+	if err != nil || got.Digest() != tree.Internals.Extract(c.source.states[revision].Tree, revision, path).Digest() {
 		c.t.Errorf("%v is wrong at revision %d: %v", path, revision, err)
 	}
 }

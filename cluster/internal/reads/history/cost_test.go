@@ -47,7 +47,7 @@ func (n *node) listPage(s *source, path tree.Path, before uint64, limit int) (re
 	ctx, session := n.Begin(n.t.Context())
 	defer session.End()
 	err := session.Backward(ctx, 0, before-1, Scope{path}, func(step Step) bool {
-		if step.Before.Extract(0, path).Digest() != s.states[step.Revision-1].Tree.Extract(0, path).Digest() {
+		if tree.Internals.Extract(step.Before, 0, path).Digest() != tree.Internals.Extract(s.states[step.Revision-1].Tree, 0, path).Digest() {
 			n.t.Errorf("%v is wrong before revision %d", path, step.Revision)
 		}
 		revisions = append(revisions, step.Revision)

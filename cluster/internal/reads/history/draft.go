@@ -97,7 +97,9 @@ func (d *Draft) Tree() *tree.Tree {
 }
 
 // Extract returns a tree that has only the items within the scope.
-func (d *Draft) Extract(revision uint64) *tree.Tree { return d.Tree().Extract(revision, d.scope...) }
+func (d *Draft) Extract(revision uint64) *tree.Tree {
+	return tree.Internals.Extract(d.Tree(), revision, d.scope...)
+}
 
 // Distance estimates the memory of the items within the scope that differ from those in t.
 func (d *Draft) Distance(t *tree.Tree) int64 {
@@ -128,10 +130,10 @@ func (d *Draft) Adopt(t *tree.Tree) {
 func (d *Draft) Redo(ctx context.Context, write tree.Write) error {
 	for _, p := range d.scope {
 		if narrowed, affects := write.Narrow(p); affects {
-			if err := d.grow(ctx, d.edit.RedoMemory(narrowed)); err != nil {
+			if err := d.grow(ctx, tree.Internals.RedoMemory(d.edit, narrowed)); err != nil {
 				return err
 			}
-			d.edit.Redo(narrowed)
+			tree.Internals.Redo(d.edit, narrowed)
 		}
 	}
 	return nil
@@ -145,8 +147,8 @@ func (d *Draft) undo(ctx context.Context, change storedChange) error {
 	var few [4]tree.EncodedWrite
 	writes, _, err := change.split(few[:0])
 	for i := len(writes) - 1; i >= 0 && err == nil; i-- {
-		if err = d.grow(ctx, d.edit.UndoMemory(writes[i])); err == nil {
-			err = d.edit.Undo(writes[i], change.revision)
+		if err = d.grow(ctx, tree.Internals.UndoMemory(d.edit, writes[i])); err == nil {
+			err = tree.Internals.Undo(d.edit, writes[i], change.revision)
 		}
 	}
 	return err
@@ -220,7 +222,7 @@ func (d *Draft) adoptShared(p *past) {
 // start begins with the items of a published tree that are within the scope.
 func (d *Draft) start(t *tree.Tree) {
 	d.Adopt(t)
-	d.edit = t.Extract(t.Revision(), d.scope...).Edit()
+	d.edit = tree.Internals.Extract(t, t.Revision(), d.scope...).Edit()
 }
 
 // nearestTree returns the lowest revision, from the given one on, for which a tree is in memory.
@@ -289,7 +291,7 @@ func (d *Draft) undoFromNearest(ctx context.Context, key string, revision uint64
 			return err
 		}
 		if at > revision && d.estimate >= minSharedBytes {
-			d.share(d.edit.Tree().Extract(at, d.scope...), minSharedBytes)
+			d.share(tree.Internals.Extract(d.edit.Tree(), at, d.scope...), minSharedBytes)
 		}
 	}
 	_, err = d.undoRange(ctx, revision, at)

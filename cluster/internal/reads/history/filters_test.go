@@ -47,7 +47,7 @@ func TestPathFilterMissesNoWrite(t *testing.T) {
 			var seg segment
 			for range 1 + random.IntN(5) {
 				edit, p := state.Edit(), path(0)
-				edit.KeepJournal()
+				tree.Internals.KeepJournal(edit)
 				// A write that does not suit its path fails, and leaves nothing in the journal.
 				switch random.IntN(6) {
 				case 0:
@@ -60,7 +60,7 @@ func TestPathFilterMissesNoWrite(t *testing.T) {
 				default:
 					_ = edit.Set(p, value(2))
 				}
-				seg.add(fsm.Change{Revision: seg.last + 1, Writes: edit.Journal()})
+				seg.add(fsm.Change{Revision: seg.last + 1, Writes: tree.Internals.Journal(edit)})
 				state = edit.Tree()
 			}
 			filter := newPathFilter(seg, new(pathFilter))

@@ -155,7 +155,7 @@ func (n *node) has(s *source, revision uint64) {
 			n.t.Fatalf("got revision %d, want %d: %v", change.Revision, revision, err)
 		}
 		for _, write := range change.Writes {
-			edit.Redo(write)
+			tree.Internals.Redo(edit, write)
 		}
 	}
 	if edit.Tree().Digest() != s.Machine.State().Tree.Digest() {

@@ -23,7 +23,7 @@ const (
 )
 
 func outlineOf(change fsm.Change) fsm.Change {
-	return fsm.Change{Revision: change.Revision, Reasons: change.Reasons, Stamp: change.Stamp, Opaque: true, Writes: tree.Outline(change.Writes, outlineBytes)}
+	return fsm.Change{Revision: change.Revision, Reasons: change.Reasons, Stamp: change.Stamp, Opaque: true, Writes: tree.Internals.Outline(change.Writes, outlineBytes)}
 }
 
 func (c storedChange) isOutline() bool {

@@ -35,7 +35,7 @@ func (s Scope) normal() Scope {
 func (s Scope) key() string {
 	var key []byte
 	for _, p := range s {
-		key = tree.AppendPath(key, p)
+		key = tree.Internals.AppendPath(key, p)
 	}
 	return string(key)
 }
@@ -59,7 +59,7 @@ func (s Scope) memory(t, other items) (bytes int64) {
 	for _, p := range s {
 		item, _ := t.Get(p)
 		shared, _ := other.Get(p)
-		bytes += item.MemoryBeyond(shared)
+		bytes += tree.Internals.MemoryBeyond(item, shared)
 	}
 	return bytes
 }

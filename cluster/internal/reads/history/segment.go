@@ -148,7 +148,7 @@ func (s *segment) add(change fsm.Change) {
 	body := appendHead(append(s.body, 0, 0, 0, 0), change)
 	for _, write := range change.Writes {
 		at := len(body)
-		body, _ = tree.AppendWrite(append(body, 0, 0, 0, 0), write, math.MaxInt)
+		body, _ = tree.Internals.AppendWrite(append(body, 0, 0, 0, 0), write, math.MaxInt)
 		setLength(body, at)
 	}
 	body = appendRemovals(body, change)
@@ -207,7 +207,7 @@ func appendHead(dst []byte, change fsm.Change) []byte {
 func appendRemovals(dst []byte, change fsm.Change) []byte {
 	effects := change.Effects()
 	for _, gone := range effects.Expelled {
-		dst = tree.AppendPath(append(dst, byte(gone.Reason)), gone.Path)
+		dst = tree.Internals.AppendPath(append(dst, byte(gone.Reason)), gone.Path)
 	}
 	temporary, size := change.AllTemporary(), 0
 	for _, path := range temporary {
@@ -218,16 +218,16 @@ func appendRemovals(dst []byte, change fsm.Change) []byte {
 	}
 	dst = slices.Grow(dst, size)
 	for _, path := range temporary {
-		dst = tree.AppendPath(append(dst, temporaryMark), path)
+		dst = tree.Internals.AppendPath(append(dst, temporaryMark), path)
 	}
 	for _, path := range change.AllBound() {
-		dst = tree.AppendPath(append(dst, boundMark), path)
+		dst = tree.Internals.AppendPath(append(dst, boundMark), path)
 	}
 	for _, path := range effects.Leased {
-		dst = tree.AppendPath(append(dst, leasedMark), path)
+		dst = tree.Internals.AppendPath(append(dst, leasedMark), path)
 	}
 	for _, d := range effects.Recipes {
-		dst = tree.AppendPath(append(dst, recipeMark), d.Path)
+		dst = tree.Internals.AppendPath(append(dst, recipeMark), d.Path)
 		dst = append(append(dst, byte(d.Class), byte(len(d.Kind))), d.Kind...)
 	}
 	return dst
@@ -242,7 +242,7 @@ type removal struct {
 // consumeRemoval decodes the first removal in data, which must not be empty.
 func consumeRemoval(data []byte) (r removal, rest []byte, err error) {
 	r.mark = data[0]
-	if r.Path, rest, err = tree.ConsumePath(data[1:]); err != nil || r.mark != recipeMark {
+	if r.Path, rest, err = tree.Internals.ConsumePath(data[1:]); err != nil || r.mark != recipeMark {
 		return r, rest, err
 	}
 	if len(rest) < 2 || len(rest) < 2+int(rest[1]) {

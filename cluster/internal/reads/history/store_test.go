@@ -311,11 +311,11 @@ func TestReaderWaitsForAPeerThatMayHaveTheChanges(t *testing.T) {
 func FuzzSegment(f *testing.F) {
 	var seg segment
 	edit := tree.New().Edit()
-	edit.KeepJournal()
+	tree.Internals.KeepJournal(edit)
 	_ = edit.Set(tree.Path{"a", "b"}, tree.IntValue(1))
 	_ = edit.Remove(tree.Path{"a"})
 	edit.Tree()
-	change := fsm.Change{Revision: 1, Writes: edit.Journal(), Time: 1, Author: "a"}
+	change := fsm.Change{Revision: 1, Writes: tree.Internals.Journal(edit), Time: 1, Author: "a"}
 	change.SetEffects(fsm.Effects{Expelled: []fsm.Expelled{{Path: tree.Path{"a"}}}})
 	seg.add(change)
 	f.Add(seg.body)

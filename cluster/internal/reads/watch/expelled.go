@@ -22,11 +22,11 @@ type transition struct {
 
 // sees reports whether a deletion by one of the changes concerns the result.
 func (t transition) sees(removal *tree.Removal) bool {
-	certain, possible := t.before.SeesRemoval(removal)
+	certain, possible := tree.Internals.SeesRemoval(t.before, removal)
 	if certain || !t.changed {
 		return certain
 	}
-	_, later := t.next.SeesRemoval(removal)
+	_, later := tree.Internals.SeesRemoval(t.next, removal)
 	return possible || later
 }
 
@@ -122,7 +122,7 @@ func (q *watchedQuery) addExpelled(gone fsm.Expelled, trees *passTrees, removal 
 	}
 	if !seen {
 		if removal == nil {
-			removal = tree.NewRemoval(gone.Path, trees.beforeChange(), trees.afterChange())
+			removal = tree.Internals.NewRemoval(gone.Path, trees.beforeChange(), trees.afterChange())
 		}
 		seen = q.transition.sees(removal)
 	}
@@ -132,7 +132,7 @@ func (q *watchedQuery) addExpelled(gone fsm.Expelled, trees *passTrees, removal 
 	for taken, kept := range q.lagging {
 		keep := seen
 		if !keep { // the item may have left the result, which the consumer does not know yet
-			keep, _ = taken.Load().SeesRemoval(removal)
+			keep, _ = tree.Internals.SeesRemoval(taken.Load(), removal)
 		}
 		if keep {
 			q.lagging[taken] = appendExpelled(kept, gone)
@@ -199,7 +199,7 @@ func (p *passTrees) afterChange() *tree.Tree {
 func redo(t *tree.Tree, writes []tree.Write) *tree.Tree {
 	edit := t.Edit()
 	for _, write := range writes {
-		edit.Redo(write)
+		tree.Internals.Redo(edit, write)
 	}
 	return edit.Tree()
 }

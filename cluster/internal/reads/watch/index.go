@@ -43,7 +43,7 @@ func (r *Registry) Indexed() (*tree.Tree, []tree.Index) {
 
 // IndexedFor is like IndexedAt for all items that query searches.
 func (r *Registry) IndexedFor(query tree.Query) (*tree.Tree, []tree.Index) {
-	return r.indexes.indexed(query.Searched)
+	return r.indexes.indexed(func(t *tree.Tree) iter.Seq2[tree.Path, bool] { return tree.Internals.SearchedPaths(query, t) })
 }
 
 // IndexesFor is like IndexedFor, without the tree.
@@ -62,7 +62,7 @@ func (r *Registry) currentIndex(q *watchedQuery) tree.Index {
 	return tree.IndexOf(q.last.Load(), r.mu.tree)
 }
 
-// indexed implements IndexedAt in the registry of the indexes. searched is like tree.Query.Searched.
+// indexed implements IndexedAt in the registry of the indexes. searched is like tree.Internals.SearchedPaths.
 func (r *Registry) indexed(searched func(*tree.Tree) iter.Seq2[tree.Path, bool]) (t *tree.Tree, indexes []tree.Index) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -74,7 +74,7 @@ func (r *Registry) indexed(searched func(*tree.Tree) iter.Seq2[tree.Path, bool])
 	add := func(q *watchedQuery) {
 		if !seen[q] {
 			x := tree.IndexOf(q.last.Load(), t)
-			seen[q], indexes = true, append(indexes, x.WithCache(indexCache{r.past, q, x}))
+			seen[q], indexes = true, append(indexes, tree.Internals.WithCache(x, indexCache{r.past, q, x}))
 		}
 	}
 	for p, below := range searched(t) {

@@ -87,7 +87,7 @@ func (c indexCache) Keep(x tree.Index) {
 
 // charge updates what v holds beside the current version of its index, and reports whether v can be kept.
 func (v *pastIndex) charge(current tree.Index) bool {
-	bytes, worthwhile := v.MemoryBeside(current)
+	bytes, worthwhile := tree.Internals.MemoryBeside(v.Index, current)
 	return worthwhile && v.job.TryPromise(bytes, 0) == nil
 }
 

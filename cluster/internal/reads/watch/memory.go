@@ -139,7 +139,7 @@ func (r *Registry) tryCharge(h *holding, bytes, promised int64, required bool) e
 // many there are of its query: the waiters of a lock all watch the same one.
 func (r *Registry) chargeQuery(q *watchedQuery, required bool) error {
 	result := q.last.Load()
-	shared, value := result.Memory()
+	shared, value := tree.Internals.MemoryOfResult(result)
 	if shared += watchedQueryMemory + q.memory; !q.values {
 		value = 0
 	}
@@ -147,7 +147,7 @@ func (r *Registry) chargeQuery(q *watchedQuery, required bool) error {
 	n := int64(len(q.subscribers))
 	private := n*(subscriberMemory+q.memory) + int64(q.expelled)*expelledMemory
 	bytes, promised := shared+value+private, int64(0)
-	// The value of a large object is built only if the service reads it; see tree.Result.LazyValue. The heap limit
+	// The value of a large object is built only if the service reads it; see tree.Internals.LazyValue. The heap limit
 	// therefore treats the watch like one without values, and spares all of it if that one would be small.
 	small := shared+value+private/n <= account.SmallJob
 	if !small && result.Item().Kind() == tree.Object {
@@ -171,7 +171,7 @@ func (r *Registry) reserve(ctx context.Context, query tree.Query, role Role, lat
 	if role == View {
 		return current, func() {}, nil
 	}
-	bound := query.ResultMemory(current)
+	bound := tree.Internals.ResultMemory(query, current)
 	if bound <= account.SmallJob {
 		return current, func() {}, nil
 	}
@@ -193,7 +193,7 @@ func (r *Registry) reserve(ctx context.Context, query tree.Query, role Role, lat
 			return nil, release, err
 		}
 		if reserved, current = reserved+more, latest(); current.Digest() != digest {
-			bound = query.ResultMemory(current)
+			bound = tree.Internals.ResultMemory(query, current)
 		}
 	}
 	return current, release, nil

@@ -118,7 +118,7 @@ type queryKey struct {
 }
 
 func keyOf(query tree.Query, rt *route) queryKey {
-	key := queryKey{path: query.Path().String(), text: query.Key()}
+	key := queryKey{path: query.Path().String(), text: tree.Internals.QueryKey(query)}
 	if rt != nil {
 		key.route = rt.id
 	}
@@ -309,7 +309,7 @@ func (r *Registry) advance(q *watchedQuery, old, new *tree.Tree) error {
 	before, next := q.last.Load(), q.next(old, new)
 	observed := r.indexes != nil // the registry of the indexes reports no changes, so it need not find them
 	changed := observed && !next.Equal(before)
-	if changed || observed && next != before && len(next.DeltasByChild(before)) > 0 {
+	if changed || observed && next != before && len(tree.Internals.DeltasByChild(next, before)) > 0 {
 		q.last = NewLastResult(next)
 	} else {
 		q.last.Store(next)
@@ -332,7 +332,7 @@ func (r *Registry) publish(q *watchedQuery, since *applied.Hold, old, new *tree.
 		r.mu.matcher.Follow(q.match, before, next)
 	}
 	r.rematch(q)
-	relinked := next.Follows() && !slices.EqualFunc(next.Reads(), before.Reads(), tree.Path.Equal)
+	relinked := next.Follows() && !slices.EqualFunc(tree.Internals.ResultReads(next), tree.Internals.ResultReads(before), tree.Path.Equal)
 	unseen, expelled := q.unseen(), q.expelled // an unseen change need not be replayed
 	for s := range q.subscribers {
 		causes := Causes{q.reasons, q.expelledFor(s)}
@@ -370,7 +370,7 @@ func checkGrowth(h *holding, query tree.Query, old, new *tree.Tree) error {
 	if h.owned > 0 || new.Len()-old.Len() < bulkGrowth {
 		return nil
 	}
-	return h.job.CheckBound(query.ResultMemory(new))
+	return h.job.CheckBound(tree.Internals.ResultMemory(query, new))
 }
 
 // Counts returns the number of watches and of distinct queries. An index counts as a watch.

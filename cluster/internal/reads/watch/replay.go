@@ -94,14 +94,14 @@ func Resume(ctx context.Context, s *history.Session, query tree.Query, revision 
 
 func (r *Replayer) evaluate(ctx context.Context, query tree.Query) error {
 	t := within(r.slice, r.draft.Tree())
-	if r.initial = query.ResultMemory(t); r.slice != nil {
+	if r.initial = tree.Internals.ResultMemory(query, t); r.slice != nil {
 		r.initial += r.slice.Memory
 	}
 	if err := r.memory.Grow(ctx, r.initial); err != nil {
 		return err
 	}
 	r.result = query.Result(t)
-	if structure, value := r.result.Memory(); value == 0 { // the result is complete, so its size is known
+	if structure, value := tree.Internals.MemoryOfResult(r.result); value == 0 { // the result is complete, so its size is known
 		r.initial = structure
 		r.memory.Shrink(structure)
 	}
@@ -119,8 +119,8 @@ func (r *Replayer) Skip(ctx context.Context, latest *tree.Result, current *tree.
 // reserveDeltas reserves the differences between the replayer's result and next. They are limited
 // by the size of the results, and by what changed returns.
 func (r *Replayer) reserveDeltas(ctx context.Context, next *tree.Result, changed func() int64) error {
-	_, before := r.result.Memory()
-	_, after := next.Memory()
+	_, before := tree.Internals.MemoryOfResult(r.result)
+	_, after := tree.Internals.MemoryOfResult(next)
 	bytes := max(before, after) * deltaGrowth
 	if bytes >= largeChange {
 		bytes = min(bytes, changed())
@@ -145,7 +145,7 @@ func (r *Replayer) Close() {
 func (r *Replayer) rewind(ctx context.Context) error {
 	scope := history.Scope(r.span.entries)
 	if !r.all && !r.span.listed {
-		scope = r.result.Reads()
+		scope = tree.Internals.ResultReads(r.result)
 	}
 	r.draft.Close()
 	draft, err := r.session.Rewind(ctx, r.revision, scope, r.concerns)
@@ -243,7 +243,7 @@ func (r *Replayer) replay(ctx context.Context, goal Goal, each func(Step) error)
 		}
 		if !allSeen {
 			t := transition{r.result, step.Result, !step.Result.Equal(r.result)}
-			step.Seen = slices.DeleteFunc(step.Seen, func(gone fsm.Expelled) bool { return !t.sees(tree.NewRemoval(gone.Path, before, after)) })
+			step.Seen = slices.DeleteFunc(step.Seen, func(gone fsm.Expelled) bool { return !t.sees(tree.Internals.NewRemoval(gone.Path, before, after)) })
 		}
 		if !goal.Coalesced {
 			r.deltas.Shrink(0)
@@ -298,7 +298,7 @@ func (r *Replayer) next(ctx context.Context, change history.Change, before, afte
 	if r.unmeasured++; r.unmeasured%measureEvery != 1 && changeBytes(change) < largeChange {
 		return result, nil
 	}
-	structure, value := result.Memory()
+	structure, value := tree.Internals.MemoryOfResult(result)
 	if r.session.Live && value > 0 {
 		structure = 0 // an incremental result shares nearly all of that with the registry's
 	}

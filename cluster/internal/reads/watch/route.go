@@ -72,7 +72,7 @@ func (r *Registry) Narrow(ctx context.Context, query tree.Query) (_ *tree.Tree, 
 func (r *Registry) useRoute(ctx context.Context, query tree.Query, entries *tree.Route) (*route, error) {
 	terms := entries
 	if terms == nil {
-		if terms = tree.RouteOf(query); terms == nil {
+		if terms = tree.Internals.RouteOf(query); terms == nil {
 			return nil, nil
 		}
 	}
@@ -303,7 +303,7 @@ func (q *watchedQuery) next(old, new *tree.Tree) (next *tree.Result) {
 	case slice == nil:
 	case q.slice != nil:
 		next = last.Next(base, slice.Tree)
-	case !q.query.MayFollowLinks(slice.Tree):
+	case !tree.Internals.MayFollowLinks(q.query, slice.Tree):
 		next = q.query.Result(slice.Tree)
 	}
 	if next == nil || next.Follows() {

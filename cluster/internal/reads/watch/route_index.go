@@ -130,7 +130,7 @@ func (r *Registry) fillIndex(x *router, index *routerIndex, t *tree.Tree) bool {
 		return r.advanceKeyIndex(index, noItems, t) == nil
 	}
 	index.query = x.axis.IndexQuery()
-	if index.query.MayFollowLinks(t) || index.job.TryPromise(index.query.ResultMemory(t), 0) != nil {
+	if tree.Internals.MayFollowLinks(index.query, t) || index.job.TryPromise(tree.Internals.ResultMemory(index.query, t), 0) != nil {
 		return false
 	}
 	index.result = index.query.Result(t)
@@ -175,7 +175,7 @@ func (r *Registry) advanceIndex(x *router, old, new *tree.Tree) {
 		return
 	}
 	index.result = index.result.Next(old, new)
-	bytes, _ := index.result.Memory()
+	bytes, _ := tree.Internals.MemoryOfResult(index.result)
 	if index.result.Follows() || index.result.Err() != nil || r.tryCharge(&index.holding, bytes, 0, false) != nil {
 		x.dropIndex()
 	}

@@ -222,7 +222,7 @@ func TestTypedFiltersOnMembersAndAlternativesAreRouted(t *testing.T) {
 		h.addRooms(300)
 		var crowd []*Subscriber
 		for i := range 30 {
-			crowd = append(crowd, h.subscribe(tree.Subtree(rooms), Options{Entries: tree.RouteFor[typedRoom](tree.ChildrenOf(rooms), where(i))}))
+			crowd = append(crowd, h.subscribe(tree.Subtree(rooms), Options{Entries: tree.Internals.RouteFor[typedRoom](tree.Internals.ChildrenOf(rooms), where(i))}))
 		}
 		h.Set(room(20, "n"), 1)
 		h.registry.Advance()

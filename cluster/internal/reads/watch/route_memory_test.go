@@ -69,7 +69,7 @@ func TestTypedWatchesLeaveMemoryForOthers(t *testing.T) {
 		h.Set(user(i, "name"), -1)
 	}
 	narrowed := func(where tree.Condition) bool {
-		return h.subscribe(tree.Subtree(users), Options{Entries: tree.RouteFor[any](tree.ChildrenOf(users), where)}).Narrowed()
+		return h.subscribe(tree.Subtree(users), Options{Entries: tree.Internals.RouteFor[any](tree.Internals.ChildrenOf(users), where)}).Narrowed()
 	}
 	large := 0
 	for i := range 70 {

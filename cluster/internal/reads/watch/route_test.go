@@ -244,16 +244,16 @@ func BenchmarkOpenWatchWithIn(b *testing.B) {
 	type scored struct {
 		Score int `json:"score"`
 	}
-	users, score := tree.ChildrenOf(tree.Path{"users"}), tree.Field("score")
+	users, score := tree.Internals.ChildrenOf(tree.Path{"users"}), tree.Field("score")
 	for _, kind := range []struct {
 		name  string
 		query func(tree.Condition) (tree.Query, error)
 	}{
-		{"Query", func(c tree.Condition) (tree.Query, error) { return tree.QueryFor[scored](users, c) }},
+		{"Query", func(c tree.Condition) (tree.Query, error) { return tree.Internals.QueryFor[scored](users, c) }},
 		{"SearchQuery", func(c tree.Condition) (tree.Query, error) {
-			return tree.SearchQueryFor[scored](users, tree.Search{Where: c, OrderBy: "score", Limit: 20})
+			return tree.Internals.SearchQueryFor[scored](users, tree.Search{Where: c, OrderBy: "score", Limit: 20})
 		}},
-		{"CountQuery", func(c tree.Condition) (tree.Query, error) { return tree.CountQueryFor[scored](users, c) }},
+		{"CountQuery", func(c tree.Condition) (tree.Query, error) { return tree.Internals.CountQueryFor[scored](users, c) }},
 	} {
 		for _, form := range []string{"elements", "slice"} {
 			b.Run(kind.name+"/"+form, func(b *testing.B) {

@@ -141,10 +141,10 @@ func (r *Registry) endFlight(key flightKey, f *flight) {
 // evaluate evaluates query without holding the registry's lock, and adds s to it.
 func (r *Registry) evaluate(ctx context.Context, s *Subscriber, query tree.Query, key queryKey, rt *route) (err error) {
 	if !s.options.index {
-		query = query.WithIndexes(r.IndexesFor)
+		query = tree.Internals.WithIndexes(query, r.IndexesFor)
 	}
 	var orders []*sharedOrder
-	query = query.Share(func(fresh *tree.Order) *tree.Order {
+	query = tree.Internals.ShareOrder(query, func(fresh *tree.Order) *tree.Order {
 		if err != nil {
 			return fresh
 		}

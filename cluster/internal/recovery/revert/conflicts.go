@@ -56,7 +56,7 @@ func (p *Plan) guardsIn(state fsm.State) []protocol.Condition {
 		}
 		return len(guards) <= maxGuards && bytes <= maxGuardBytes
 	}
-	for change := range tree.DiffWrites(p.Old, p.New, p.Path) {
+	for change := range tree.Internals.DiffWrites(p.Old, p.New, p.Path) {
 		if !guard(change.Path) {
 			return whole
 		}

@@ -16,7 +16,7 @@ func (p *Plan) checkElements(ctx context.Context, session *history.Session, now 
 	for n, index := range p.Path {
 		array, _ := now.Get(p.Path[:n])
 		_, isArray := array.NextIndex()
-		if !isArray || tree.HaveEqualValues(p.Old, p.New) {
+		if !isArray || tree.Internals.HaveEqualValues(p.Old, p.New) {
 			continue
 		}
 		_, occupied := array.Child(index)
@@ -44,20 +44,20 @@ func displaces(before, after tree.Item, index string, occupied bool) bool {
 	is, exists := after.Child(index)
 	_, wasArray := before.NextIndex()
 	switch {
-	case !wasArray || tree.HaveEqualValues(was, is):
+	case !wasArray || tree.Internals.HaveEqualValues(was, is):
 		return false
 	case existed && !exists && occupied && after.Kind() != tree.Object: // an append has reused the index, which it cannot do with a gap
 		return true
 	}
-	return tree.ElementsMoved(before, after) || existed && exists && exchanged(before, after, was, is)
+	return tree.Internals.ElementsMoved(before, after) || existed && exists && exchanged(before, after, was, is)
 }
 
 // exchanged reports whether a change of an array has put was at another index, or taken is from one. That shows a move
-// beside an edit, which tree.ElementsMoved can miss.
+// beside an edit, which tree.Internals.ElementsMoved can miss.
 func exchanged(before, after, was, is tree.Item) bool {
 	for key, old := range before.Children() {
 		next, _ := after.Child(key)
-		if (tree.HaveEqualValues(next, was) || tree.HaveEqualValues(old, is)) && !tree.HaveEqualValues(old, next) {
+		if (tree.Internals.HaveEqualValues(next, was) || tree.Internals.HaveEqualValues(old, is)) && !tree.Internals.HaveEqualValues(old, next) {
 			return true
 		}
 	}

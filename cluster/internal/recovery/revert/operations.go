@@ -10,7 +10,7 @@ import (
 // operations returns an iterator over the operations that turn Old into New. It holds one at a time.
 func (p *Plan) operations() iter.Seq[protocol.Operation] {
 	return func(yield func(protocol.Operation) bool) {
-		for change := range tree.DiffWrites(p.Old, p.New, p.Path) {
+		for change := range tree.Internals.DiffWrites(p.Old, p.New, p.Path) {
 			var more bool
 			switch {
 			case !change.New.Exists():
@@ -73,7 +73,7 @@ func (p *Plan) workingMemory(limit int64) (bytes int64) {
 	// operationBytes is the memory of an operation, and valueBytes that of one item of its value.
 	const operationBytes, valueBytes = 768, 96
 	bytes = int64(len(p.declare)) * operationBytes
-	for change := range tree.DiffWrites(p.Old, p.New, p.Path) {
+	for change := range tree.Internals.DiffWrites(p.Old, p.New, p.Path) {
 		if bytes += operationBytes + int64(change.New.Count())*valueBytes + int64(change.New.Bytes()); bytes > limit {
 			break
 		}

@@ -241,7 +241,7 @@ func (o *oldTrees) measure(kept []*tree.Tree, current *tree.Tree) (costs map[*tr
 		case !seen || began.Before(o.next):
 			pending = true
 		default:
-			cost = treeCost{weak.Make(successor), t.MemoryNotIn(successor)}
+			cost = treeCost{weak.Make(successor), tree.Internals.MemoryNotIn(t, successor)}
 		}
 		if o.known[weak.Make(t)] = cost; cost.bytes > 0 {
 			costs[t], successor = cost.bytes, t

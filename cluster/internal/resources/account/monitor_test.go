@@ -55,7 +55,7 @@ func TestReadersOfOldTreesAreChargedOnceAndShed(t *testing.T) {
 				readers = append(readers, sheddable(j))
 			}
 			time.Sleep(10 * time.Second)
-			s, one := a.Stats(), tree.EstimateMemory(0, mib/2)
+			s, one := a.Stats(), tree.Internals.EstimateMemory(0, mib/2)
 			if round <= 5 && (s.Used[OldTrees]/one != int64(round) || s.Shed > 0) || s.Used.Total() > s.Capacity*9/8 {
 				t.Fatalf("with %d old trees: %+v", round, s)
 			}

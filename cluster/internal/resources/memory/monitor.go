@@ -39,7 +39,7 @@ const (
 type Usage struct {
 	Budget, State, Limit int64
 	LimitedBy            string
-	// wideSavings is by how much the tree counts less than by tree.Item.NarrowMemory.
+	// wideSavings is by how much the tree counts less than by tree.Internals.NarrowMemory.
 	wideSavings int64
 }
 
@@ -69,7 +69,7 @@ func (m *Monitor) Usage() Usage { return m.UsageOf(m.Applied.State()) }
 // UsageOf is like Usage for a state that this node has applied.
 func (m *Monitor) UsageOf(state fsm.State) Usage {
 	u := Usage{Budget: int64(m.Budget), State: state.Memory(), LimitedBy: m.Self}
-	u.wideSavings = state.Tree.Root().NarrowMemory() - state.Tree.Root().Memory()
+	u.wideSavings = tree.Internals.NarrowMemory(state.Tree.Root()) - state.Tree.Root().Memory()
 	smallest := u.Budget
 	if id, budget := m.budgets.smallest(); id != "" && (budget < smallest || m.Mirror) {
 		u.LimitedBy, smallest = id, budget

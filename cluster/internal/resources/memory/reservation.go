@@ -2,14 +2,14 @@ package memory
 
 import "example.com/gstate/tree"
 
-// narrowUnpacking is tree.MaxUnpackingMemory for tree.Item.NarrowMemory. Like that estimate, it never changes.
+// narrowUnpacking is tree.MaxUnpackingMemory for tree.Internals.NarrowMemory. Like that estimate, it never changes.
 const narrowUnpacking = 2832
 
 // reservation bounds what commands add to the state. Most of it is for unpacking, and a wide record needs
 // almost four times as much for that as a narrow one. With a second bound, a state that has few wide
 // records admits as many commands at once as if none could be packed.
 type reservation struct {
-	// wide bounds the growth by tree.Item.Memory, and narrow that by tree.Item.NarrowMemory.
+	// wide bounds the growth by tree.Item.Memory, and narrow that by tree.Internals.NarrowMemory.
 	wide, narrow int64
 }
 

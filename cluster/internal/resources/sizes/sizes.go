@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Subtree is an item with its path and its tree.Item.StoredMemory.
+// Subtree is an item with its path and its tree.Internals.StoredMemory.
 type Subtree struct {
 	Path   tree.Path
 	Item   tree.Item
@@ -18,7 +18,9 @@ type Subtree struct {
 }
 
 // Of measures the item at path.
-func Of(path tree.Path, item tree.Item) Subtree { return Subtree{path, item, item.StoredMemory()} }
+func Of(path tree.Path, item tree.Item) Subtree {
+	return Subtree{path, item, tree.Internals.StoredMemory(item)}
+}
 
 // Largest returns the n largest children of s, largest first and otherwise in key order. It visits every
 // child, and holds at most 2n of them.

@@ -89,7 +89,7 @@ func wantNoHistoryReserved(t *testing.T, node *cluster.Node) {
 // TestReconnectStormIsServedInTurn resumes many watches from before an update of all users.
 func TestReconnectStormIsServedInTurn(t *testing.T) {
 	watches, users := tier.Pick(20, 100), tier.Pick(10_000, 100_000)
-	oneTree := tree.EstimateMemory(users, 16*users)
+	oneTree := tree.Internals.EstimateMemory(users, 16*users)
 	type storm struct {
 		name           string
 		every, spread  bool
@@ -219,7 +219,7 @@ func TestOldLeafCostsLittleAfterItsParentWasReloaded(t *testing.T) {
 		f.apply(cluster.Remove(scenarios.UsersPath))
 		f.setUsers(1, 10)
 		f.leaveMemory()
-		oneTree := tree.EstimateMemory(f.users, 16*f.users)
+		oneTree := tree.Internals.EstimateMemory(f.users, 16*f.users)
 		for where, node := range map[string]*cluster.Node{"member": f.node, "mirror": f.Node(f.AddMirror())} {
 			handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 			for _, test := range []struct {
@@ -261,7 +261,7 @@ func TestListingsOfAHugeItemStayWithinTheAccount(t *testing.T) {
 		f.apply(cluster.Remove(scenarios.UsersPath))
 		last := f.setUsers(1, 3)
 		f.leaveMemory()
-		oneTree := tree.EstimateMemory(f.users, 16*f.users)
+		oneTree := tree.Internals.EstimateMemory(f.users, 16*f.users)
 		defer scenarios.Inside(f.node).OccupyAccount(2 * oneTree)()
 		var clients sync.WaitGroup
 		for range 8 {

@@ -453,7 +453,7 @@ func TestMembersAgreeAtOnceAfterAChangeThatIsTooLarge(t *testing.T) {
 			applyAll(t.Context(), t, c.Node("a"), cluster.Put(scenarios.UsersPath.Child(fmt.Sprint(i)), strings.Repeat("x", 40<<10)))
 		}
 		c.Advance(2 * time.Second)
-		if users, _ := mirror.Tree().Get(scenarios.UsersPath); users.EncodedBytes() <= mirror.HistoryLimit() || mirror.HistoryLimit() != 128<<10 {
+		if users, _ := mirror.Tree().Get(scenarios.UsersPath); tree.Internals.EncodedBytes(users) <= mirror.HistoryLimit() || mirror.HistoryLimit() != 128<<10 {
 			t.Errorf("the limit is %d", mirror.HistoryLimit())
 		}
 		revision := applyAll(t.Context(), t, c.Node("a"), cluster.Remove(scenarios.UsersPath))

@@ -95,7 +95,7 @@ func TestSearchesAgreeWithGetOnKeysInAnotherCase(t *testing.T) {
 			}))
 			// The untyped twin of a query must not share its result.
 			query := scenarios.Must(scenarios.Must(records.Query(f.where)).Select(tree.Each(tree.Fields("userID")).Keyed()))
-			follow(node.Watch(ctx, query.Untyped()), func(cluster.Event, map[string]bool) {})
+			follow(node.Watch(ctx, tree.Internals.Untyped(query)), func(cluster.Event, map[string]bool) {})
 			synctest.Wait()
 			queried = append(queried, follow(node.Watch(ctx, query), func(e cluster.Event, keys map[string]bool) {
 				clear(keys)
@@ -205,7 +205,7 @@ func TestMigrateStoresKeysInTheCaseOfTheType(t *testing.T) {
 		scenarios.Must(node.Put(ctx, records.Path(), json.RawMessage(`{"a":{"Blocked":true,"userId":2,"Status":{"Ready":true}}}`)))
 		scenarios.Must(records.Migrate(ctx, func(r retagged) (retagged, error) { return r, nil }))
 		for _, f := range retaggedFilters {
-			if scenarios.Must(records.Query(f.where)).Respelled(node.Tree()) {
+			if tree.Internals.Respelled(scenarios.Must(records.Query(f.where)), node.Tree()) {
 				item, _ := node.Tree().Get(records.Path())
 				t.Fatalf("Migrate has left %v", item.Value())
 			}

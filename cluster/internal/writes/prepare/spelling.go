@@ -18,7 +18,7 @@ func readsAnyCase(conditions []protocol.Condition) bool {
 }
 
 func isTyped(c protocol.Condition) bool {
-	return c.Kind == protocol.CondResult && c.Query.ReadsAnyCase()
+	return c.Kind == protocol.CondResult && tree.Internals.ReadsAnyCase(c.Query)
 }
 
 // spellingGuards returns the conditions under which the members evaluate the typed queries of command as this node does.
@@ -28,7 +28,7 @@ func spellingGuards(state *fsm.State, command *protocol.Transaction) (guards []p
 		if !isTyped(c) {
 			continue
 		}
-		if c.Query.Respelled(state.Tree) {
+		if tree.Internals.Respelled(c.Query, state.Tree) {
 			return nil, fmt.Errorf("%w: an entry of %v stores a field of the condition's query under a key in another case; migrate the entries, or use Transact",
 				tree.ErrInvalid, c.Query.Path())
 		}
@@ -45,7 +45,7 @@ func spellingGuard(t *tree.Tree, query tree.Query) protocol.Condition {
 	if !exists {
 		return protocol.Condition{Kind: protocol.CondMissing, Path: query.Path()}
 	}
-	fields, err := tree.SearchedFields(query)
+	fields, err := tree.Internals.SearchedFields(query)
 	guard := protocol.Condition{Kind: protocol.CondSearched, Path: query.Path(), Revision: t.Revision(), Searched: &fields}
 	if err != nil || entries.Kind() != tree.Object || guard.Validate() != nil {
 		guard.Kind, guard.Searched = protocol.CondUnmodified, nil

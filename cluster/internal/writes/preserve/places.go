@@ -138,7 +138,7 @@ func setHash(v tree.Value) uint64 { return hashWith(v, hashString) }
 // exactHash returns a hash of v to which every order matters.
 func exactHash(v tree.Value) uint64 {
 	var buf [256]byte
-	return maphash.Bytes(hashSeed, tree.AppendValue(buf[:0], v))
+	return maphash.Bytes(hashSeed, tree.Internals.AppendValue(buf[:0], v))
 }
 
 func hashString(s string) uint64 { return maphash.String(hashSeed, s) }
@@ -169,7 +169,7 @@ func hashWith(v tree.Value, ofString func(string) uint64) uint64 {
 		sum = ofString(v.Str())
 	default:
 		var buf [32]byte
-		sum = maphash.Bytes(hashSeed, tree.AppendValue(buf[:0], v))
+		sum = maphash.Bytes(hashSeed, tree.Internals.AppendValue(buf[:0], v))
 	}
 	return maphash.Comparable(hashSeed, [2]uint64{uint64(v.Kind()), sum})
 }

@@ -161,7 +161,7 @@ func isOtherForm(stored, written tree.Value) bool {
 }
 
 func equivalent(a, b tree.Value) bool {
-	return bytes.Equal(a.AppendEquivalenceKey(nil), b.AppendEquivalenceKey(nil))
+	return bytes.Equal(tree.Internals.AppendEquivalenceKey(a, nil), tree.Internals.AppendEquivalenceKey(b, nil))
 }
 
 func (r *rewriter) object(stored, known, written tree.Value) tree.Value {

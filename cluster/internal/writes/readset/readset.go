@@ -42,8 +42,8 @@ type Window struct{ Of, Wider tree.Query }
 // Of returns the inputs of query on the tree after, which the writes have made of before. It does not cover
 // operations that shift the elements of an array.
 func Of(query tree.Query, before, after *tree.Tree, writes []Write) Inputs {
-	if len(query.Reads(tree.New(), 0)) > 1 || query.CoversLinks(before) || query.CoversLinks(after) {
-		reads := slices.Concat(query.Reads(before, protocol.MaxQueryWork), query.Reads(after, tree.MaxAfreshWork))
+	if len(tree.Internals.QueryReads(query, tree.New(), 0)) > 1 || tree.Internals.CoversLinks(query, before) || tree.Internals.CoversLinks(query, after) {
+		reads := slices.Concat(tree.Internals.QueryReads(query, before, protocol.MaxQueryWork), tree.Internals.QueryReads(query, after, tree.MaxAfreshWork))
 		if reads = Fewest(reads); slices.ContainsFunc(reads, func(p tree.Path) bool { return touches(writes, p) }) {
 			return Inputs{Subtrees: reads}
 		}
@@ -52,10 +52,10 @@ func Of(query tree.Query, before, after *tree.Tree, writes []Write) Inputs {
 	return withoutLinks(query, writes)
 }
 
-// OfSearch is like Of, for a query from tree.FindReads. That search has followed no link, so a link matters only
+// OfSearch is like Of, for a query from tree.Internals.FindReads. That search has followed no link, so a link matters only
 // if another write can make the filter reach it, and it leads to a written item: the members would test the old value.
 func OfSearch(query tree.Query, after *tree.Tree, writes []Write) Inputs {
-	if query.CoversLinks(after) {
+	if tree.Internals.CoversLinks(query, after) {
 		targets, err := filterTargets(query, after)
 		if err != nil || slices.ContainsFunc(targets, func(p tree.Path) bool { return touches(writes, p) }) {
 			return Inputs{Subtrees: []tree.Path{query.Path()}}
@@ -85,7 +85,7 @@ func filterTargets(query tree.Query, t *tree.Tree) ([]tree.Path, error) {
 	if err != nil {
 		return nil, err
 	}
-	return probe.Reads(t, tree.MaxAfreshWork)[1:], nil // the first is the query's own path
+	return tree.Internals.QueryReads(probe, t, tree.MaxAfreshWork)[1:], nil // the first is the query's own path
 }
 
 // testedFields returns the operands in the JSON form of a condition or a list of conditions.

@@ -1,5 +1,5 @@
 // Package record separates the fields of a stored item, which a plain struct declares, from its other children:
-// the collections and recipes below it, and the fields of another release. See [tree.FieldsOf] for plain structs.
+// the collections and recipes below it, and the fields of another release. See tree.Internals.FieldsOf for plain structs.
 package record
 
 import (
@@ -45,9 +45,9 @@ func Writable(item tree.Item, typ reflect.Type, level protocol.Level) Record {
 	return Of(item, typ)
 }
 
-// fieldsOf is tree.FieldsOf for the types whose fields fit into a command.
+// fieldsOf is tree.Internals.FieldsOf for the types whose fields fit into a command.
 func fieldsOf(typ reflect.Type) (fields []string, plain bool) {
-	fields, plain = tree.FieldsOf(typ)
+	fields, plain = tree.Internals.FieldsOf(typ)
 	if len(fields) > protocol.MaxFields {
 		return nil, false
 	}

@@ -53,7 +53,7 @@ func sizeRows(s api.Subtree, total int64, indent string) []string {
 		return fmt.Sprintf("%s\t%.0f%%\t%d\t%s", term.ByteSize(memory), 100*float64(memory)/float64(max(total, 1)), items, indent+name)
 	}
 	rows := []string{row(s.Memory, s.Items, pathOrRootText(s.Path))}
-	memory, items := s.Memory-tree.EstimateMemory(1, len(s.Key)), s.Items-int64(len(s.Children)+s.Omitted)
+	memory, items := s.Memory-tree.Internals.EstimateMemory(1, len(s.Key)), s.Items-int64(len(s.Children)+s.Omitted)
 	for _, child := range s.Children {
 		rows = append(rows, sizeRows(child, total, indent+"  ")...)
 		memory, items = memory-child.Memory, items-child.Items

@@ -95,7 +95,7 @@ func parseQuotaTarget(text string) (path tree.Path, pattern string, err error) {
 	if err == nil || !strings.Contains(text, "*") {
 		return path, "", err
 	}
-	group, err := tree.ParseGroup(term.QuoteEscapedKeys(text))
+	group, err := tree.Internals.ParseGroup(term.QuoteEscapedKeys(text))
 	return nil, group.String(), err
 }
 

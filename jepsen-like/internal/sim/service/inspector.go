@@ -128,7 +128,7 @@ func checkQuery(node *cluster.Node, s oracle.State, q oracle.Query) error {
 	if err := errors.Join(jsonErr, textErr); err != nil || fromJSON.String() != query.String() || fromText.String() != query.String() {
 		return fmt.Errorf("the query %v reads back as %v, and from %q as %v (error: %v)", query, fromJSON, query.Text(), fromText, err)
 	}
-	if reads := query.Reads(node.Tree(), tree.MaxAfreshWork); len(reads) == 0 || !reads[0].Equal(tree.Path(q.Path)) {
+	if reads := tree.Internals.QueryReads(query, node.Tree(), tree.MaxAfreshWork); len(reads) == 0 || !reads[0].Equal(tree.Path(q.Path)) {
 		return fmt.Errorf("the query %v reads %v", query, reads)
 	}
 	got, exists := node.Eval(query)
