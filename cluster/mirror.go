@@ -21,10 +21,10 @@ import (
 	"example.com/gstate/cluster/internal/raft/raftstate"
 	"example.com/gstate/cluster/internal/reads/readindex"
 	"example.com/gstate/cluster/internal/resources/memory"
+	"example.com/gstate/cluster/internal/shared/opening"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/fsm/protocol"
-	"example.com/gstate/internal/opening"
 	"example.com/gstate/internal/setting"
 	"example.com/gstate/transport"
 )

@@ -31,6 +31,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/nodehook"
+	"example.com/gstate/cluster/internal/shared/opening"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/shared/progress"
 	"example.com/gstate/cluster/internal/shared/scheduling"
@@ -39,7 +40,6 @@ import (
 	"example.com/gstate/fsm"
 	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/logqueue"
-	"example.com/gstate/internal/opening"
 )
 
 // Node is a running member or mirror of a cluster, created by [Open]. All methods are

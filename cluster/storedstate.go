@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/cluster/internal/shared/opening"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/ctxutil"
-	"example.com/gstate/internal/opening"
 )
 
 const (

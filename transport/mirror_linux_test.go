@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"example.com/gstate/internal/descriptors/descriptorstest"
+	"example.com/gstate/internal/testkit/descriptorstest"
 )
 
 // A few mirrors are accepted even if the service around the node holds nearly all descriptors.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/internal/samples"
+	"example.com/gstate/internal/testkit/samples"
 	"example.com/gstate/tree"
 )
 

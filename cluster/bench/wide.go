@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"example.com/gstate/cluster/bench/system"
-	"example.com/gstate/internal/samples"
+	"example.com/gstate/internal/testkit/samples"
 )
 
 // wideExperiments returns an experiment for each shape of a wide record, so that each gets new nodes.

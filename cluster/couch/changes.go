@@ -13,11 +13,11 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/intake"
+	"example.com/gstate/cluster/internal/httpapi/longpoll"
 	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/internal/descriptors"
-	"example.com/gstate/internal/longpoll"
 	"example.com/gstate/tree"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/service"
-	"example.com/gstate/internal/httpserver"
+	"example.com/gstate/internal/serve/httpserver"
 	"example.com/gstate/transport/memnet"
 )
 

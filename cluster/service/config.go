@@ -10,9 +10,9 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/internal/resources/memory"
-	"example.com/gstate/internal/heaplimit"
 	"example.com/gstate/internal/logqueue"
-	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/serve/heaplimit"
+	"example.com/gstate/internal/serve/nodeflags"
 )
 
 // Extensions supplies the parts of a configuration that need large modules. Package cluster/service/full has

@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/service"
 	"example.com/gstate/internal/descriptors"
-	"example.com/gstate/internal/descriptors/descriptorstest"
+	"example.com/gstate/internal/testkit/descriptorstest"
 )
 
 // gatedListener accepts one connection for each value from gate, and all once gate is closed.

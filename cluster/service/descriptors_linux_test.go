@@ -11,7 +11,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/service"
-	"example.com/gstate/internal/descriptors/descriptorstest"
+	"example.com/gstate/internal/testkit/descriptorstest"
 )
 
 func TestLastDescriptorsServeTheServiceAndOnlyAFewWatches(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"example.com/gstate/internal/errtext"
-	"example.com/gstate/internal/httpserver"
+	"example.com/gstate/internal/serve/httpserver"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/internal/httpserver"
+	"example.com/gstate/internal/serve/httpserver"
 )
 
 const (

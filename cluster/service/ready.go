@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/internal/httpserver"
+	"example.com/gstate/internal/serve/httpserver"
 )
 
 const (

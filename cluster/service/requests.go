@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/internal/httpserver"
-	"example.com/gstate/internal/longpoll"
+	"example.com/gstate/cluster/internal/httpapi/longpoll"
+	"example.com/gstate/internal/serve/httpserver"
 )
 
 const (

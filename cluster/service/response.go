@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/internal/httpserver"
+	"example.com/gstate/internal/serve/httpserver"
 )
 
 // observe returns a writer that records in q what becomes of the response. net/http offers no other way to learn that

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"example.com/gstate/internal/httpserver"
+	"example.com/gstate/internal/serve/httpserver"
 )
 
 // ServeHTTP serves the probes /healthz, /healthz/node, /readyz and /readyz/node, the admin API if it is mounted, and

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/shared/opening"
 	"example.com/gstate/internal/descriptors"
-	"example.com/gstate/internal/heaplimit"
-	"example.com/gstate/internal/httpserver"
 	"example.com/gstate/internal/logqueue"
-	"example.com/gstate/internal/nodeflags"
-	"example.com/gstate/internal/opening"
+	"example.com/gstate/internal/serve/heaplimit"
+	"example.com/gstate/internal/serve/httpserver"
+	"example.com/gstate/internal/serve/nodeflags"
 )
 
 // Defaults of [Options].

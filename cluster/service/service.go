@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/shared/opening"
 	"example.com/gstate/cluster/web"
-	"example.com/gstate/internal/opening"
 )
 
 // Service is a running node with the routes and workers that use it. It is safe for concurrent use.

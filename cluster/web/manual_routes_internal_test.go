@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/internal/generated"
+	"example.com/gstate/internal/testkit/generated"
 )
 
 func TestHTTPPageListsTheEndpoints(t *testing.T) {

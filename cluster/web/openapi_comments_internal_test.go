@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/internal/httpapi/openapi"
-	"example.com/gstate/internal/generated"
+	"example.com/gstate/internal/testkit/generated"
 )
 
 func TestDescriptionHasTheCommentsOfTheWireTypes(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"example.com/gstate/cmd/node/internal/app"
-	"example.com/gstate/internal/generated"
+	"example.com/gstate/internal/testkit/generated"
 )
 
 func TestCLIPageListsTheCommands(t *testing.T) {

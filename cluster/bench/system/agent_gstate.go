@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/internal/httpserver"
+	"example.com/gstate/internal/serve/httpserver"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/storage/datadir"
-	"example.com/gstate/internal/descriptors/descriptorstest"
+	"example.com/gstate/internal/testkit/descriptorstest"
 )
 
 func TestSnapshotWithoutDescriptorsLeavesNoFiles(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/internal/generated"
+	"example.com/gstate/internal/testkit/generated"
 )
 
 // metricTables lists the tables of docs/metrics.md. Each has the metrics from its first one to that of the next table.

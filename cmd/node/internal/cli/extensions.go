@@ -2,7 +2,7 @@ package cli
 
 import (
 	"example.com/gstate/cluster/service/full"
-	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/serve/nodeflags"
 )
 
 // Extensions has every optional part of a node's configuration.

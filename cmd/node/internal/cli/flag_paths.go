@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"example.com/gstate/cmd/node/internal/term"
-	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/serve/nodeflags"
 )
 
 // AcceptTypedForms is nodeflags.AcceptTypedForms. It also makes a flag whose usage has the placeholder `path`

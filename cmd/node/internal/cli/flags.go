@@ -15,7 +15,7 @@ import (
 
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
-	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/serve/nodeflags"
 	"example.com/gstate/transport/certs"
 	"example.com/gstate/tree"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/serve/nodeflags"
 	"example.com/gstate/internal/textfile"
 	"example.com/gstate/internal/textfile/yamljson"
 )

@@ -15,7 +15,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/internal/gunzip"
-	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/serve/nodeflags"
 )
 
 // backupFlags holds the flags of the commands that download the whole state.

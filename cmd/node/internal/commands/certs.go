@@ -12,7 +12,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cmd/node/internal/cli"
-	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/serve/nodeflags"
 	"example.com/gstate/transport/certs"
 )
 

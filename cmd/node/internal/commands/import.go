@@ -22,7 +22,7 @@ import (
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/fsm/protocol"
 	"example.com/gstate/internal/gunzip"
-	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/serve/nodeflags"
 	"example.com/gstate/tree"
 )
 

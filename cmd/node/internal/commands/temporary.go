@@ -5,7 +5,7 @@ import (
 
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cmd/node/internal/cli"
-	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/serve/nodeflags"
 )
 
 // temporaryHint is the way out for a command that has met data whose TTL it cannot carry over.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"example.com/gstate/internal/heaplimit"
+	"example.com/gstate/internal/serve/heaplimit"
 )
 
 func TestThreadStacksShrinkOnlyUnderADataLimit(t *testing.T) {

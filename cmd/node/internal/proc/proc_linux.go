@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"syscall"
 
-	"example.com/gstate/internal/heaplimit"
+	"example.com/gstate/internal/serve/heaplimit"
 )
 
 // threadStackBytes is enough for the C library's resolver, the only C code that runs here.

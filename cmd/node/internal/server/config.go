@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/internal/logqueue"
-	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/serve/nodeflags"
 )
 
 type runConfig struct {

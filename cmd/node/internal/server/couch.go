@@ -7,7 +7,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/web"
-	"example.com/gstate/internal/httpserver"
+	"example.com/gstate/internal/serve/httpserver"
 )
 
 // couchPort serves the CouchDB API on a port of its own, from the moment that port is bound.

@@ -7,7 +7,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
-	"example.com/gstate/internal/httpserver"
+	"example.com/gstate/internal/serve/httpserver"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/internal/heaplimit"
+	"example.com/gstate/internal/serve/heaplimit"
 )
 
 // initialMemoryLimit is the limit before limitMemory has lowered it.

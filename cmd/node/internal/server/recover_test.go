@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
-	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/serve/nodeflags"
 )
 
 func TestRecoverReportsWhatItWouldDoAndDoesIt(t *testing.T) {

@@ -23,8 +23,8 @@ import (
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/errtext"
-	"example.com/gstate/internal/heaplimit"
-	"example.com/gstate/internal/httpserver"
+	"example.com/gstate/internal/serve/heaplimit"
+	"example.com/gstate/internal/serve/httpserver"
 	"example.com/gstate/transport"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"example.com/gstate/internal/httpserver"
+	"example.com/gstate/internal/serve/httpserver"
 )
 
 func TestNoLeaderWarningBacksOff(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/cmd/node/internal/cli"
-	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/serve/nodeflags"
 )
 
 // securityFlags holds a node's authorization flags. By default, only local clients have

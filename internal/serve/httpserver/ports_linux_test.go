@@ -15,8 +15,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"example.com/gstate/internal/descriptors/descriptorstest"
 	"example.com/gstate/internal/shares"
+	"example.com/gstate/internal/testkit/descriptorstest"
 )
 
 // fileTable simulates the descriptors of a process that may open 1,024 files.
