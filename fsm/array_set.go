@@ -72,7 +72,8 @@ func (d *Draft) union(o protocol.Operation, array tree.Item) error {
 	added := make([]tree.Value, 0, len(absent))
 	var form []byte
 	for _, element := range o.Value.Elements() {
-		if form = d.appendSetKey(form[:0], element); absent[string(form)] {
+		form = d.appendSetKey(form[:0], element)
+		if absent[string(form)] {
 			delete(absent, string(form))
 			added = append(added, element)
 		}
@@ -96,10 +97,11 @@ func (d *Draft) union(o protocol.Operation, array tree.Item) error {
 // elements that do not. If none occurs, the index is the array's length.
 func (d *Draft) remainder(array tree.Item, given tree.Value) (from int, tail []tree.Value, err error) {
 	var found []int
-	if _, err = d.search(array, given, func(_ elementSet, _ []byte, index int) {
+	_, err = d.search(array, given, func(_ elementSet, _ []byte, index int) {
 		found = append(found, index)
 		d.cost.charge(2 * protocol.LookupCost)
-	}); err != nil || len(found) == 0 {
+	})
+	if err != nil || len(found) == 0 {
 		return array.Len(), nil, err
 	}
 	return d.tailWithout(array, found)
@@ -118,7 +120,8 @@ func (d *Draft) tailWithout(array tree.Item, found []int) (from int, tail []tree
 	}
 	tail, index := make([]tree.Value, 0, moving), from-1
 	for _, child := range array.ChildrenFrom(from) {
-		if index++; len(found) > 0 && found[0] == index {
+		index++
+		if len(found) > 0 && found[0] == index {
 			found = found[1:]
 			continue
 		}
@@ -167,7 +170,8 @@ func (d *Draft) search(array tree.Item, given tree.Value, found func(set element
 	direct := len(set) == 1 && longest <= shortEncodingBytes && only.Kind() <= tree.String && strings.Count(only.Str(), ":") < 2
 	index := -1
 	for _, child := range array.Children() {
-		if index++; len(set) == 0 {
+		index++
+		if len(set) == 0 {
 			break
 		}
 		cost, equal := int64(protocol.CompareCost), false
@@ -203,7 +207,8 @@ type setRun struct {
 func (r *setRun) next(d *Draft, rest []protocol.Operation) protocol.Operation {
 	o := rest[0]
 	if r.left > 0 {
-		if r.left--; r.merged {
+		r.left--
+		if r.merged {
 			o.Value = tree.ArrayValue()
 		}
 		return o
@@ -229,7 +234,8 @@ func (r *setRun) next(d *Draft, rest []protocol.Operation) protocol.Operation {
 		}
 	}
 	given := tree.ArrayValue(all...)
-	if r.merged = o.Kind == protocol.OpUnion || d.canMergeDifferences(o.Path, given); r.merged {
+	r.merged = o.Kind == protocol.OpUnion || d.canMergeDifferences(o.Path, given)
+	if r.merged {
 		o.Value = given
 	}
 	return o

@@ -28,7 +28,8 @@ func (d *Draft) compute(o protocol.Operation) (result tree.Value, err error) {
 	}
 	switch o.Kind {
 	case protocol.OpAdd, protocol.OpMin, protocol.OpMax:
-		if result, err = d.number(o, item, exists); err != nil {
+		result, err = d.number(o, item, exists)
+		if err != nil {
 			return tree.Value{}, err
 		}
 		return result, d.edit.Set(o.Path, result)

@@ -102,10 +102,12 @@ func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	if err := d.End(); err != nil {
 		return b, fmt.Errorf("header: %w", err)
 	}
-	if b.Tree, err = tree.Internals.DecodeWithin(source, limit); err != nil {
+	b.Tree, err = tree.Internals.DecodeWithin(source, limit)
+	if err != nil {
 		return b, err
 	}
-	if b.Lives, err = readLifetimes(source, limit-b.Tree.Root().Memory()); err != nil {
+	b.Lives, err = readLifetimes(source, limit-b.Tree.Root().Memory())
+	if err != nil {
 		return b, fmt.Errorf("item lifetimes: %w", err)
 	}
 	if version != b.version() {

@@ -62,7 +62,8 @@ func countCommands(logs []*raft.Log) (n int) {
 			continue
 		}
 		entry, _ := protocol.ParseEntry(log.Data) // applying the entry reports the error
-		if n += entry.Commands.Count; n >= maxReservedCommands {
+		n += entry.Commands.Count
+		if n >= maxReservedCommands {
 			return maxReservedCommands
 		}
 	}
@@ -83,7 +84,8 @@ func (b *batch) entry(log *raft.Log) Applied {
 	if b.state.Err == nil && log.Type == raft.LogConfiguration {
 		b.draft.auditConfiguration(log)
 	}
-	if applied.Err = b.state.Err; applied.Err == nil {
+	applied.Err = b.state.Err
+	if applied.Err == nil {
 		b.state.Index, b.state.Term = log.Index, log.Term
 		b.state.Bytes += uint64(len(log.Data))
 	}
@@ -158,7 +160,8 @@ func (b *batch) command(data []byte, index uint64) protocol.Answer {
 		return b.answer(protocol.Answer{})
 	case protocol.KindRaise:
 		before := b.state.Level
-		if b.raise(command.Raise); before < protocol.OrderedLevel && b.state.Level >= protocol.OrderedLevel {
+		b.raise(command.Raise)
+		if before < protocol.OrderedLevel && b.state.Level >= protocol.OrderedLevel {
 			b.draft.lifetimes.beginConversion()
 		}
 		return b.answer(protocol.Answer{})

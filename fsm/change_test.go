@@ -20,7 +20,8 @@ func TestChangesReproduceTheTree(t *testing.T) {
 			logs = logs[n:]
 			edit, revision := before.Edit(), before.Revision()
 			for _, change := range machine.State().Changes {
-				if revision++; change.Revision != revision || change.Reasons == 0 || len(change.Writes) == 0 {
+				revision++
+				if change.Revision != revision || change.Reasons == 0 || len(change.Writes) == 0 {
 					t.Fatalf("seed %d: change %+v, want revision %d with reasons and writes", seed, change, revision)
 				}
 				for _, write := range change.Writes {

@@ -141,7 +141,8 @@ func TestQuotaLeavesABoundedRoomForCoordination(t *testing.T) {
 	d.must(protocol.Operation{Kind: protocol.OpSet, Path: owner}, protocol.Operation{Kind: protocol.OpOnLeave, Path: owner, Leave: []protocol.Operation{
 		{Kind: protocol.OpSet, Path: app.Child("left"), Value: tree.ArrayValue(make([]tree.Value, 999)...)},
 	}})
-	if d.must(protocol.Operation{Kind: protocol.OpRemove, Path: owner}); !d.item("app", "left").Exists() {
+	d.must(protocol.Operation{Kind: protocol.OpRemove, Path: owner})
+	if !d.item("app", "left").Exists() {
 		t.Fatal("the on-leave operation was dropped")
 	}
 	expect(d, "after on-leave operations", whole-1)

@@ -47,7 +47,8 @@ func (m *meter) charge(cost int64) {
 // spend charges for work that is about to be done. It returns a *LimitError if the
 // command has exceeded MaxCost.
 func (m *meter) spend(cost int64) error {
-	if m.spent += cost; m.enforced && m.spent > MaxCost {
+	m.spent += cost
+	if m.enforced && m.spent > MaxCost {
 		return protocol.CostError(m.spent)
 	}
 	return nil

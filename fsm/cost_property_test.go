@@ -112,7 +112,8 @@ func (a *adversary) operations(kind protocol.OperationKind) []protocol.Operation
 		case protocol.OpCompactHistory:
 			o.Path, o.Value = nil, tree.IntValue(1)
 		}
-		if operations = append(operations, o); between {
+		operations = append(operations, o)
+		if between {
 			operations = append(operations, write(protocol.OpAdd, tree.IntValue(1), a.base.Child("n")...))
 		}
 	}

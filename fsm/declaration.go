@@ -55,7 +55,8 @@ func (d *Draft) admitDeclarations(operations []protocol.Operation) (failed int, 
 		root, _ := d.edit.Get(nil)
 		index := d.declarations()
 		d.cost.charge(int64(1+index.Len()) * pathCost(o.Path))
-		if err = d.cost.spend(0); err != nil {
+		err = d.cost.spend(0)
+		if err != nil {
 			return i, err
 		}
 		switch err := index.check(root, declare, d.level); {

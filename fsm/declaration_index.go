@@ -135,7 +135,8 @@ func leaves(trie string, node tree.Item, path, after tree.Path) iter.Seq[Declara
 		for key, child := range node.ChildrenFrom(position) {
 			var rest tree.Path
 			if len(after) > 0 && key == after[0] {
-				if rest = after[1:]; child.IsLeaf() {
+				rest = after[1:]
+				if child.IsLeaf() {
 					continue
 				}
 			}
@@ -202,7 +203,8 @@ func (f DeclarationFilter) merged(kind string, tries []tree.Item) iter.Seq[Decla
 					break
 				}
 			}
-			if rest.After = (Declaration{Path: slices.Clone(least.Path), Kind: kind}); least.Path == nil || !yield(least) {
+			rest.After = (Declaration{Path: slices.Clone(least.Path), Kind: kind})
+			if least.Path == nil || !yield(least) {
 				return
 			}
 		}
@@ -253,7 +255,8 @@ func (d *Draft) declare(declaration Declaration) {
 	name := declaration.Kind
 	trie, _ := index.Child(name)
 	if node, _ := descend(trie, declaration.Path); node.Exists() {
-		if name = nestedTrie(declaration); index.Len() >= maxTries && !has(index.Item, name) {
+		name = nestedTrie(declaration)
+		if index.Len() >= maxTries && !has(index.Item, name) {
 			return
 		}
 	}

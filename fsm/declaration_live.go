@@ -29,7 +29,8 @@ func (d *Draft) endTouched() {
 		if spent > maxCleanup {
 			return
 		}
-		if spent += protocol.LookupCost + pathCost(r.Path); d.declarations().has(r) && !d.mayHaveEntry(r.Path, &spent) {
+		spent += protocol.LookupCost + pathCost(r.Path)
+		if d.declarations().has(r) && !d.mayHaveEntry(r.Path, &spent) {
 			at := d.declarations().locate(r)
 			d.noteLost(at)
 			d.undeclare(at)
@@ -68,10 +69,12 @@ func (d *Draft) mayHaveEntry(path tree.Path, spent *int64) bool {
 	keys, _ := rangeOf(path)
 	for _, r := range [...]keyRange{keys, hashedRange} {
 		for _, record := range r.from(records, "") {
-			if examined++; examined > maxExaminedRecords {
+			examined++
+			if examined > maxExaminedRecords {
 				return true
 			}
-			if *spent += protocol.LookupCost; !isTemporary(records, record) && !has(record, fieldOwners) {
+			*spent += protocol.LookupCost
+			if !isTemporary(records, record) && !has(record, fieldOwners) {
 				continue
 			}
 			entry := decodeLifetime(record)
@@ -95,7 +98,8 @@ func (s State) HoldsRecipe(path tree.Path) bool {
 	var search func(tree.Path, tree.Item) bool
 	search = func(path tree.Path, item tree.Item) bool {
 		for key, child := range item.Children() {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return false
 			} else if at := path.Child(key); isTemporary(records, s.recordAt(at)) || search(at, child) {
 				return true

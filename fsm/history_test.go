@@ -41,7 +41,8 @@ func TestCursorsAreTheRegisteredItemsThatHoldARevision(t *testing.T) {
 	for _, cursor := range (State{Tree: d.Tree(), Settings: d.settings}).Cursors() {
 		got = append(got, cursor.Path.String())
 	}
-	if slices.Sort(got); !slices.Equal(got, []string{"0", "more"}) {
+	slices.Sort(got)
+	if !slices.Equal(got, []string{"0", "more"}) {
 		t.Errorf("got the cursors %q", got)
 	}
 }

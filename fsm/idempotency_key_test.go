@@ -183,7 +183,8 @@ func TestEachEphemeralItemKeepsItsOwnTTL(t *testing.T) {
 	}{{"short", 1000}, {"middle", 3000}, {"old", 5000}, {"long", 600_000}} {
 		r.elapse(item.ttl - now)
 		early := !r.has(item.key)
-		if r.elapse(1); early || r.has(item.key) {
+		r.elapse(1)
+		if early || r.has(item.key) {
 			t.Errorf("%s: gone at its TTL: %t, present after it: %t", item.key, early, r.has(item.key))
 		}
 		now = item.ttl + 1
@@ -195,7 +196,8 @@ func TestEphemeralTTLCountsFromTheWrite(t *testing.T) {
 	r.ephemeral("first", 1000)
 	r.elapse(900)
 	r.ephemeral("second", 1000)
-	if r.elapse(900); !r.has("second") {
+	r.elapse(900)
+	if !r.has("second") {
 		t.Error("the item inherited a lease that had almost expired")
 	}
 }
@@ -217,7 +219,8 @@ func TestManyEphemeralTTLsShareBoundedLeases(t *testing.T) {
 		}
 	}
 	r.run(protocol.AppendCommand(nil, protocol.KindLeave, protocol.Header{Session: r.session}, nil))
-	if r.elapse(0); r.State().Tree.Len() != 0 {
+	r.elapse(0)
+	if r.State().Tree.Len() != 0 {
 		t.Errorf("%d items outlive the session", r.State().Tree.Len())
 	}
 }
@@ -243,7 +246,8 @@ func TestRetryFromAnotherClusterIsNotApplied(t *testing.T) {
 			lost     bool
 		}{{1, 1001, false}, {2, 1, true}, {3, 1000, true}, {4, 2000, true}, {5, math.MaxUint64, false}, {0, 1, false}} {
 			key, want := testKey(0, c.id), protocol.CodeOK
-			if key.Earliest = c.earliest; c.lost && level >= protocol.ForeignKeyLevel {
+			key.Earliest = c.earliest
+			if c.lost && level >= protocol.ForeignKeyLevel {
 				want = protocol.CodeAnswered
 			}
 			if lost, got := r.State().KeyMayBeLost(*key), r.write(key, increment); lost != c.lost || got.Code != want {

@@ -81,7 +81,8 @@ func BenchmarkLifetimes(b *testing.B) {
 			d := newDriver(b, protocol.KnownLevel)
 			var logs []*raft.Log
 			for first := 0; first < b.N; first += batch {
-				if logs = append(logs, c.next(d, first)...); first%1024 == 0 {
+				logs = append(logs, c.next(d, first)...)
+				if first%1024 == 0 {
 					logs = append(logs, d.tickEntry(50))
 				}
 			}

@@ -89,7 +89,8 @@ func (d *Draft) cascadeStep(ended tree.Item) int {
 		key, created := dependent.Key(), uint64(dependent.Value().Int())
 		d.lifetimes.removeFrom(at.Child(fieldDependents), key)
 		held, ok := d.lifetimes.get(key)
-		if d.cost.charge(pathCost(held.path)); ok && held.created == created {
+		d.cost.charge(pathCost(held.path))
+		if ok && held.created == created {
 			d.removeDependent(held, ended)
 		}
 		return 1

@@ -54,7 +54,8 @@ func (d *Draft) mark(path tree.Path, item tree.Item, mark emptyMark) bool {
 	if record.empty >= mark {
 		return false
 	}
-	if record.empty = mark; stored && !record.compact {
+	record.empty = mark
+	if stored && !record.compact {
 		d.lifetimes.set(tree.Path{indexRecords, record.key, fieldEmpty}, tree.IntValue(int64(mark)))
 	} else {
 		d.lifetimes.expand(record, stored)

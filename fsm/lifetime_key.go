@@ -39,7 +39,8 @@ const hashedRange, orderedRange keyRange = "", orderedPrefix
 func rangeOf(path tree.Path) (r keyRange, exact bool) {
 	key := append(make([]byte, 0, protocol.MaxRecordKey), orderedPrefix...)
 	for _, name := range path {
-		if key = append(utf8.AppendRune(key, rune(len(name))), name...); len(key) > protocol.MaxPlainKey {
+		key = append(utf8.AppendRune(key, rune(len(name))), name...)
+		if len(key) > protocol.MaxPlainKey {
 			end := protocol.MaxPlainKey
 			for !utf8.RuneStart(key[end]) {
 				end--
@@ -119,12 +120,14 @@ func (r keyRange) count(records tree.Item) int {
 func findRecord(records tree.Item, path tree.Path, ordered bool) (key string, record tree.Item) {
 	if ordered {
 		key = orderedKey(path)
-		if record, _ = records.Child(key); record.Exists() || !hasHashed(records) {
+		record, _ = records.Child(key)
+		if record.Exists() || !hasHashed(records) {
 			return key, record
 		}
 	}
 	hashed := itemKey(path)
-	if record, _ = records.Child(hashed); record.Exists() || !ordered {
+	record, _ = records.Child(hashed)
+	if record.Exists() || !ordered {
 		key = hashed
 	}
 	return key, record

@@ -75,7 +75,8 @@ func (l lifetimeIndex) startLeases(now uint64) {
 		granted := decodeFields(record)
 		granted.due = now + 1 + granted.ttl
 		l.storeLease(granted)
-		if started++; granted.ttl != ttl {
+		started++
+		if granted.ttl != ttl {
 			ttl, list = granted.ttl, strconv.FormatUint(granted.due, 10)
 		}
 		l.set(tree.Path{indexDue, list, granted.key}, tree.NullValue())
@@ -297,7 +298,8 @@ func (d *Draft) setLease(o protocol.Operation) error {
 		return err
 	}
 	holder, stored := d.openLifetime(o.Path, item)
-	if holder.compact = holder.compactable(); !holder.compact {
+	holder.compact = holder.compactable()
+	if !holder.compact {
 		d.lifetimes.expand(holder, stored)
 	}
 	d.lifetimes.grantLease(holder, uint64(o.Value.Int()))

@@ -129,14 +129,16 @@ func TestOrderedRecordsBehaveLikeHashedOnes(t *testing.T) {
 			if got.Code != want.Code || got.At != want.At || a.Tree.Digest() != b.Tree.Digest() || !slices.EqualFunc(unreverted(a), unreverted(b), tree.Path.Equal) {
 				t.Fatalf("seed %d, command %d: got %+v and removed %v, want %+v and %v", seed, i, got, unreverted(b), want, unreverted(a))
 			}
-			if batch = append(batch, command); i%20 < 19 {
+			batch = append(batch, command)
+			if i%20 < 19 {
 				continue
 			}
 			if !slices.Equal(observable(a), observable(b)) || b.garbage() > 0 {
 				t.Fatalf("seed %d, command %d: got %q and %d bytes of garbage, want %q", seed, i, observable(b), b.garbage(), observable(a))
 			}
 			applied(t, replica.Machine, commandLog(ordered.index, batch...))
-			if replica.Machine, batch = restored(t, persist(t, replica.Machine)), nil; replica.State().Lives.Digest() != b.Lives.Digest() {
+			replica.Machine, batch = restored(t, persist(t, replica.Machine)), nil
+			if replica.State().Lives.Digest() != b.Lives.Digest() {
 				t.Fatalf("seed %d, command %d: the replica differs", seed, i)
 			}
 		}

@@ -73,7 +73,8 @@ func (l lifetimeIndex) cleanUp(key string) {
 	if !ok || left.hasCascade {
 		return
 	}
-	if l.removeFromBeneath(left); left.isSession() {
+	l.removeFromBeneath(left)
+	if left.isSession() {
 		l.endLease(left)
 	}
 	l.prune(key)
@@ -170,7 +171,8 @@ func (d *Draft) endRemovedNew(path tree.Path) {
 		if !record.path.HasPrefix(path) {
 			continue
 		}
-		if d.cost.charge(pathCost(record.path)); d.alive(record) {
+		d.cost.charge(pathCost(record.path))
+		if d.alive(record) {
 			continue
 		}
 		if left, ok := d.lifetimes.get(record.key); ok {

@@ -93,7 +93,8 @@ func (l lifetimeIndex) store(record lifetime) {
 	if record.empty != unmarked {
 		fields[fieldEmpty] = tree.IntValue(int64(record.empty))
 	}
-	if l.set(at, tree.ObjectValue(fields)); record.ttl > 0 {
+	l.set(at, tree.ObjectValue(fields))
+	if record.ttl > 0 {
 		l.storeLease(record)
 	}
 }

@@ -169,7 +169,8 @@ func (d *Draft) noteRemoved(path tree.Path, item tree.Item) {
 		d.removed.encoded = tree.Internals.AppendPath(d.removed.encoded[:0], path)
 		hashed = encodedItemKey(d.removed.encoded)
 	}
-	if key = hashed; d.lifetimes.ordered {
+	key = hashed
+	if d.lifetimes.ordered {
 		key, record = findRecord(records, path, true)
 	} else {
 		record, _ = records.Child(key)
@@ -185,7 +186,8 @@ func (d *Draft) noteRemoved(path tree.Path, item tree.Item) {
 		d.removed.keys = append(d.removed.keys, hashed)
 	}
 	for name, child := range item.Children() {
-		if d.noteRemoved(append(path, name), child); d.removed.untracked {
+		d.noteRemoved(append(path, name), child)
+		if d.removed.untracked {
 			return
 		}
 	}
@@ -203,7 +205,8 @@ func (d *Draft) collectRemoved() {
 		// Below OrderedLevel, a record with a cascade is left to the scan that is queued for it.
 		key := keys[0]
 		record, ok := d.lifetimes.get(key)
-		if d.cost.charge(protocol.CheckCost + pathCost(record.path)); ok && (ordered || !record.hasCascade) && !d.alive(record) {
+		d.cost.charge(protocol.CheckCost + pathCost(record.path))
+		if ok && (ordered || !record.hasCascade) && !d.alive(record) {
 			d.lifetimes.end(record, ReasonKeeper)
 		}
 		at := tree.Path{settingCursors, key}

@@ -64,7 +64,8 @@ func (d *Draft) noteSubtree(path tree.Path, item tree.Item) bool {
 // widen returns the subtree that stands for the removal of path, and of others, once the budget is spent. The
 // remaining removals of a large change usually have one parent, or else one ancestor. If not, the root covers them.
 func (r *removedItems) widen(path tree.Path) tree.Path {
-	if r.widened++; r.widened > 2 {
+	r.widened++
+	if r.widened > 2 {
 		return nil
 	}
 	path = path[:max(len(path)-1, 0)]
@@ -80,7 +81,8 @@ func (d *Draft) sweepRemoved(keys []string) {
 	if len(keys) == 0 && len(d.removed.subtrees) == 0 {
 		return
 	}
-	if keys = slices.DeleteFunc(keys, isHashedKey); len(keys) > 0 {
+	keys = slices.DeleteFunc(keys, isHashedKey)
+	if len(keys) > 0 {
 		d.lifetimes.queueSweep(keyRange(slices.Min(keys)).widen(slices.Max(keys)))
 	}
 	for _, subtree := range d.removed.subtrees {

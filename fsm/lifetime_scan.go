@@ -22,7 +22,8 @@ func (d *Draft) scan(list tree.Path, from string) (next string) {
 				return key
 			}
 			listed, ok := d.lifetimes.get(key)
-			if d.cost.charge(protocol.CheckCost + pathCost(listed.path)); ok && !d.alive(listed) {
+			d.cost.charge(protocol.CheckCost + pathCost(listed.path))
+			if ok && !d.alive(listed) {
 				d.lifetimes.end(listed, ReasonKeeper)
 			}
 		}

@@ -72,8 +72,11 @@ func (d *Draft) continueSweeps(elapsed uint64) {
 		d.lifetimes.set(atSwept, tree.StringValue(name))
 		if next := d.sweepRange(keyRange(name), from.Value().Str()); next != "" {
 			d.lifetimes.set(atSweeps.Child(name, sweepFrom), tree.StringValue(next))
-		} else if d.lifetimes.removeFrom(atSweeps, name); again {
-			d.lifetimes.queueSweep(keyRange(name))
+		} else {
+			d.lifetimes.removeFrom(atSweeps, name)
+			if again {
+				d.lifetimes.queueSweep(keyRange(name))
+			}
 		}
 	}
 }
@@ -123,7 +126,8 @@ func (l lifetimeIndex) convert(record lifetime) {
 	l.cost.charge(2*protocol.RecordCost + pathCost(record.path))
 	record.key = orderedKey(record.path)
 	record.compact = record.ttl > 0 && record.compactable()
-	if l.store(record); record.ttl > 0 {
+	l.store(record)
+	if record.ttl > 0 {
 		l.set(list.Child(record.key), tree.NullValue())
 	}
 }

@@ -51,7 +51,8 @@ func TestOverwrittenSequenceIsListedBesideLeases(t *testing.T) {
 	d, ids := newDriver(t, protocol.KnownLevel), Declaration{Path: tree.Path{"ids"}, Kind: "ids", Class: protocol.ClassSequence}
 	d.fill(tree.Path{"sessions"}, 1, day())
 	d.must(write(protocol.OpAdd, tree.IntValue(5), "ids"), protocol.Declare{Declaration: ids}.Operation())
-	if d.must(write(protocol.OpPut, tree.IntValue(1), "ids")); len(d.State().Changes[0].Effects().Recipes) != 1 {
+	d.must(write(protocol.OpPut, tree.IntValue(1), "ids"))
+	if len(d.State().Changes[0].Effects().Recipes) != 1 {
 		t.Errorf("the change lists %v, want the sequence", d.State().Changes[0].Effects().Recipes)
 	}
 }
@@ -76,7 +77,8 @@ func TestOnlyTicksContinueASweep(t *testing.T) {
 	d.must(deletion(parent...)) // a long sweep has already passed some of these
 	d.fill(parent, 10, day())
 	d.Machine = restored(t, persist(t, d.Machine))
-	if d.drain(); d.records().Len() != 10 || d.State().garbage() > 0 {
+	d.drain()
+	if d.records().Len() != 10 || d.State().garbage() > 0 {
 		t.Errorf("%d records are left, want 10", d.records().Len())
 	}
 }
@@ -97,7 +99,8 @@ func TestRemovalsBeyondTheBudgetLeaveNoRecords(t *testing.T) {
 		}
 		d.must(write(protocol.OpSet, tree.ObjectValue(emptied), base...))
 		listed := len(unreverted(d.State()))
-		if d.drain(); listed != 300*parents || d.records().Len() != 1 {
+		d.drain()
+		if listed != 300*parents || d.records().Len() != 1 {
 			t.Errorf("%d parents: %d items are listed as temporary, and %d records are left", parents, listed, d.records().Len())
 		}
 	}
@@ -111,11 +114,13 @@ func TestRaiseConvertsLeases(t *testing.T) {
 	}
 	before := d.State().Memory()
 	d.send(protocol.EncodeRaise(protocol.OrderedLevel))
-	if d.drain(); hasHashed(d.records()) || d.records().Len() != 3*n || d.State().Memory() > before/2 {
+	d.drain()
+	if hasHashed(d.records()) || d.records().Len() != 3*n || d.State().Memory() > before/2 {
 		t.Errorf("%d records and %d of %d bytes are left", d.records().Len(), d.State().Memory(), before)
 	}
 	d.send(protocol.EncodeTick(1001))
-	if d.drain(); d.State().Tree.Len() != 3 {
+	d.drain()
+	if d.State().Tree.Len() != 3 {
 		t.Errorf("%d items are left after the expiry", d.State().Tree.Len())
 	}
 }
@@ -125,10 +130,12 @@ func TestNewOwnerReplacesAHashedOne(t *testing.T) {
 	create, keep := write(protocol.OpSet, word(0), "owner"), protocol.Operation{Kind: protocol.OpKeepWhile, Path: tree.Path{"kept"}, Keeper: tree.Path{"owner"}}
 	d.must(create, write(protocol.OpSet, word(0), "kept"), keep)
 	d.send(protocol.EncodeRaise(protocol.OrderedLevel))
-	if d.must(deletion("owner"), create, keep); !d.item("kept").Exists() {
+	d.must(deletion("owner"), create, keep)
+	if !d.item("kept").Exists() {
 		t.Fatal("the item was removed with its former owner")
 	}
-	if d.must(deletion("owner")); d.item("kept").Exists() || d.records().Len() > 0 {
+	d.must(deletion("owner"))
+	if d.item("kept").Exists() || d.records().Len() > 0 {
 		t.Errorf("the item or one of %d records has outlived the owner", d.records().Len())
 	}
 }
@@ -147,7 +154,8 @@ func TestLeasedItemCountsAboutItsHeap(t *testing.T) {
 		d.drain()
 		heap := (liveHeap() - base) / n
 		counted := d.State().Memory() / n
-		if t.Logf("%s: %d bytes counted, %d on the heap", name, counted, heap); counted > heap*3/2 || heap > counted*5/4 {
+		t.Logf("%s: %d bytes counted, %d on the heap", name, counted, heap)
+		if counted > heap*3/2 || heap > counted*5/4 {
 			t.Fail()
 		}
 	}
@@ -177,7 +185,8 @@ func TestLargeRemovalTakesSmallSteps(t *testing.T) {
 	const n = maxImmediateSweep + 1000
 	d := newDriver(t, protocol.KnownLevel)
 	d.DeferTemporary()
-	if d.fill(tree.Path{"sessions"}, n, day()); !d.State().TickBacklog() {
+	d.fill(tree.Path{"sessions"}, n, day())
+	if !d.State().TickBacklog() {
 		t.Error("the new leases are no backlog")
 	}
 	d.drain()
@@ -196,7 +205,8 @@ func TestLargeRemovalTakesSmallSteps(t *testing.T) {
 			t.Errorf("a tick after %d ms swept %d records, want about %d and a backlog", step.elapsed, swept, step.about)
 		}
 	}
-	if d.drain(); d.State().TickBacklog() || len(removal.AllTemporary()) != n {
+	d.drain()
+	if d.State().TickBacklog() || len(removal.AllTemporary()) != n {
 		t.Errorf("%d items are listed as temporary, want %d and no backlog", len(removal.AllTemporary()), n)
 	}
 }

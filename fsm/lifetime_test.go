@@ -303,7 +303,8 @@ func TestOnLeaveOperationsCountAsCascadeSteps(t *testing.T) {
 		if now > before+maxCascadeSteps+MaxLeave {
 			t.Fatalf("one change has gone from %d to %d of them", before, now)
 		}
-		if before = now; now == items*MaxLeave {
+		before = now
+		if now == items*MaxLeave {
 			return
 		}
 	}
@@ -346,7 +347,8 @@ func TestStaleDependentsAreCollected(t *testing.T) {
 			protocol.Operation{Kind: protocol.OpKeepWhile, Keeper: tree.Path{"keeper"}},
 			protocol.Operation{Kind: protocol.OpEphemeral, Value: tree.IntValue(1000)})
 		l.apply(l.command(protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{key}}))
-		if peak = max(peak, l.m.State().Lives.Len()); peak > 12*minSweepRecords {
+		peak = max(peak, l.m.State().Lives.Len())
+		if peak > 12*minSweepRecords {
 			t.Fatalf("%d entries after %d items that are gone", peak, i)
 		}
 	}

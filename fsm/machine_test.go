@@ -105,7 +105,8 @@ func TestRevisionsAreConsecutive(t *testing.T) {
 			seen[answer.Revision] = true
 		}
 		for next := m.State().Tree.Revision(); revision < next; {
-			if revision++; !seen[revision] {
+			revision++
+			if !seen[revision] {
 				t.Fatalf("entry %d: no answer has revision %d", log.Index, revision)
 			}
 		}

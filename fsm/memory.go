@@ -117,7 +117,8 @@ func restoredMemory(level protocol.Level, b Backup, held []portableLifetime, set
 		if o.Kind == protocol.OpDelete {
 			continue
 		}
-		if _, _ = d.operate(o); memory() > limit { // a restore ignores errors too
+		_, _ = d.operate(o)
+		if memory() > limit { // a restore ignores errors too
 			break
 		}
 	}

@@ -233,7 +233,8 @@ func (p *growthPass) child(parent tree.Item, key string) tree.Item {
 func (p *growthPass) merge(path tree.Path, item tree.Item, key string, v tree.Value) (net int64) {
 	if v.Kind() != tree.Object || item.Len() == 0 {
 		// Only an item that frees some of its memory is worth a second pass.
-		if net = p.replaceGrowth(item, key, v); len(path) > 0 && item.Exists() && tree.Internals.UnpackedMemoryAt(v, key)-tree.Internals.UnpackedMemory(item) < net {
+		net = p.replaceGrowth(item, key, v)
+		if len(path) > 0 && item.Exists() && tree.Internals.UnpackedMemoryAt(v, key)-tree.Internals.UnpackedMemory(item) < net {
 			p.freed = append(p.freed, slices.Clone(path))
 		}
 		return net
@@ -349,7 +350,8 @@ func (p *growthPass) replacedOnLeave(record tree.Item) int64 {
 	if !exists || p.writes || !p.state.alive(decodeLifetime(record)) {
 		return 0
 	}
-	if p.creditsAlone = true; !p.exclusive {
+	p.creditsAlone = true
+	if !p.exclusive {
 		return 0
 	}
 	return p.release.Registered(replaced.Value().Bytes())

@@ -128,7 +128,8 @@ func TestAdmissionNeverChargesLessThanTheGrowth(t *testing.T) {
 					succeeded[o.Kind] = succeeded[o.Kind] || answer.Code == protocol.CodeOK && !answer.Else
 				}
 				if w.IntN(2) == 0 {
-					if _, grown = apply(protocol.EncodeTick(w.Uint64N(10))); grown > rounding {
+					_, grown = apply(protocol.EncodeTick(w.Uint64N(10)))
+					if grown > rounding {
 						t.Fatalf("seed %d, round %d: a tick added %d bytes", seed, round, grown)
 					}
 					total += grown
@@ -191,7 +192,8 @@ func TestRemovalsDoNotDependOnBatching(t *testing.T) {
 	single, batched := newDriver(t, 3), newDriver(t, 3)
 	for round := range 100 {
 		commands := series(20, func(int) []byte { return single.encode(w.transaction()) })
-		if commands = append(commands, protocol.EncodeTick(5)); round == 20 {
+		commands = append(commands, protocol.EncodeTick(5))
+		if round == 20 {
 			commands = slices.Insert(commands, 10, protocol.EncodeRaise(protocol.KnownLevel))
 		}
 		for _, command := range commands {

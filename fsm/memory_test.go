@@ -150,7 +150,8 @@ func TestTicksFinishTheSweepsOfLargeRemovals(t *testing.T) {
 		t.Fatal("no sweep is pending")
 	}
 	d.Machine = restored(t, persist(t, d.Machine))
-	if d.drain(); d.State().Memory() > 4000 {
+	d.drain()
+	if d.State().Memory() > 4000 {
 		t.Errorf("%d bytes are left", d.State().Memory())
 	}
 }
@@ -167,7 +168,8 @@ func TestRaiseFreesTheGarbageOfEarlierLevels(t *testing.T) {
 			t.Errorf("%s: %d of %d bytes count as garbage", kind, s.garbage(), s.Memory())
 		}
 		d.send(protocol.EncodeRaise(protocol.RemovalLevel))
-		if d.drain(); d.State().Memory() > 4000 || d.State().garbage() > 0 {
+		d.drain()
+		if d.State().Memory() > 4000 || d.State().garbage() > 0 {
 			t.Errorf("%s: %d bytes are left", kind, d.State().Memory())
 		}
 	}

@@ -125,7 +125,8 @@ func (s State) addsNothing(model protocol.MemoryModel, operations []protocol.Ope
 		default:
 			frees = frees || exists && len(o.Path) > 0
 		}
-		if items += o.Value.Size().Items; items > maxTrialItems {
+		items += o.Value.Size().Items
+		if items > maxTrialItems {
 			return false
 		}
 	}

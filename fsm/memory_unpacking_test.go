@@ -66,7 +66,8 @@ func TestAdmissionCoversTheUnpackingOfNestedItems(t *testing.T) {
 				}
 				d.step(d.encode(transaction))
 				grown, total := d.State().MemoryUnder(model)-before, d.State().MemoryUnder(model)-start.MemoryUnder(model)
-				if net += g.Net + rounding; grown > g.Gross+rounding || total > net || n == 0 && grown > g.Alone+rounding {
+				net += g.Net + rounding
+				if grown > g.Gross+rounding || total > net || n == 0 && grown > g.Alone+rounding {
 					t.Fatalf("seed %d, round %d: transaction %d added %d bytes, and the group %d; estimated %+v, and %d for the group\n%v\n%v",
 						seed, round, n, grown, total, g, net, group, start.Tree.Root().Value())
 				}

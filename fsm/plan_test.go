@@ -191,7 +191,8 @@ func (p *plan) transaction() protocol.Transaction {
 		t.Conditions = append(t.Conditions, p.condition())
 	}
 	t.Operations = p.operations()
-	if t.HasElse = p.next(4) == 0; t.HasElse {
+	t.HasElse = p.next(4) == 0
+	if t.HasElse {
 		t.Else = p.operations()
 	}
 	return t

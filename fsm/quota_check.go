@@ -63,7 +63,8 @@ func (n *quotaNode) affected(path tree.Path) iter.Seq[protocol.PathQuota] {
 					return
 				}
 			}
-			if node = node.beneath[key]; node == nil {
+			node = node.beneath[key]
+			if node == nil {
 				return
 			}
 		}
@@ -95,7 +96,8 @@ func (d *Draft) affectedQuotas(operations []protocol.Operation) iter.Seq[protoco
 				continue
 			}
 			for quota := range root.affected(operation.Path) {
-				if visited++; !yield(quota) {
+				visited++
+				if !yield(quota) {
 					return
 				}
 			}
@@ -198,7 +200,8 @@ func (s State) CheckQuotas(t *tree.Tree, path tree.Path) error {
 			usage.Items += uint64(next.Count()) - uint64(old.Count())
 			usage.Bytes += uint64(next.Bytes()) - uint64(old.Bytes())
 			if !existed {
-				if usage.Items++; len(quota.Path) == len(path)-1 {
+				usage.Items++
+				if len(quota.Path) == len(path)-1 {
 					usage.Children++
 				}
 			}

@@ -48,14 +48,17 @@ func (d *Draft) certainlyOverQuota(operations []protocol.Operation) *QuotaError 
 		var least Usage
 		if len(quota.Path) >= len(o.Path) {
 			least = d.usageWithin(o.Value, quota.Path[len(o.Path):])
-		} else if least = (Usage{Items: uint64(whole.Items), Bytes: uint64(whole.Bytes)}); onlyWrite && item.Len() > 0 {
-			// Items outside the target are unaffected.
-			least.Items += uint64(item.Count() - target.Count())
-			least.Bytes += uint64(item.Bytes() - target.Bytes())
-			if target.Exists() {
-				least.Items--
-			} else {
-				least.Bytes = uint64(whole.Bytes) // a leaf on the path may be overwritten
+		} else {
+			least = Usage{Items: uint64(whole.Items), Bytes: uint64(whole.Bytes)}
+			if onlyWrite && item.Len() > 0 {
+				// Items outside the target are unaffected.
+				least.Items += uint64(item.Count() - target.Count())
+				least.Bytes += uint64(item.Bytes() - target.Bytes())
+				if target.Exists() {
+					least.Items--
+				} else {
+					least.Bytes = uint64(whole.Bytes) // a leaf on the path may be overwritten
+				}
 			}
 		}
 		over := violatedQuota(quota, least, UsageOf(item))

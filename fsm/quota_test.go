@@ -20,7 +20,8 @@ func TestQuotaWithHeadroomNeedsNoSavepoint(t *testing.T) {
 	}
 	operations := []protocol.Operation{set(t, "users.ann", "1")}
 	for size, near := range map[int]bool{10: false, 100: true} {
-		if draft.size = size; draft.nearQuota(operations) != near {
+		draft.size = size
+		if draft.nearQuota(operations) != near {
 			t.Errorf("a command of %d bytes is near the limit: %v", size, !near)
 		}
 	}

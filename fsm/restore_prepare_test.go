@@ -53,7 +53,8 @@ func TestPreparationDoesNotChangeTheResult(t *testing.T) {
 				submit(protocol.KindPrepareRestore)(protocol.EncodeRestoreAt(parts, point, nil))
 				p := m.State().Preparation
 				if i == 0 {
-					if c.prepare(p); (p.mu.result.restore != nil) != c.decodes {
+					c.prepare(p)
+					if (p.mu.result.restore != nil) != c.decodes {
 						t.Fatalf("%s, seed %d: the preparation has the result %v", name, seed, p.mu.result.restore)
 					}
 				}
@@ -63,7 +64,8 @@ func TestPreparationDoesNotChangeTheResult(t *testing.T) {
 				if c.replace {
 					submit(protocol.KindStage)(protocol.EncodePart(protocol.Part{Restore: 7, Bytes: backupOf(seed + 100)}))
 					if i == 1 {
-						if p.Run(t.Context()); p.mu.result.restore != nil {
+						p.Run(t.Context())
+						if p.mu.result.restore != nil {
 							t.Fatalf("seed %d: an obsolete preparation has done its work", seed)
 						}
 					}

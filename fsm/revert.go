@@ -26,7 +26,8 @@ func readRevert(source io.Reader, path tree.Path, apply func(protocol.Operation)
 				return fmt.Errorf("%w: staged revert: malformed operation", tree.ErrInvalid)
 			}
 			o.Path = slices.Concat(previous[:shared], o.Path)
-			if previous = o.Path; len(o.Path) == 0 || !slices.Contains(revertKinds, o.Kind) || o.Validate() != nil {
+			previous = o.Path
+			if len(o.Path) == 0 || !slices.Contains(revertKinds, o.Kind) || o.Validate() != nil {
 				return fmt.Errorf("%w: staged revert: invalid operation", tree.ErrInvalid)
 			}
 			if err := apply(o); err != nil {

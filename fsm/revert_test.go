@@ -128,7 +128,8 @@ func TestRevertCommandHasTheEffectOfItsOperations(t *testing.T) {
 		for i := range 24 {
 			o := draw.any()
 			plain.write(o)
-			if grafted.write(o); i == 11 {
+			grafted.write(o)
+			if i == 11 {
 				past = plain.State().Tree
 			}
 		}
@@ -181,7 +182,8 @@ func TestPreparationDoesNotChangeARevert(t *testing.T) {
 			draw, r := drawnWrites{rand.New(rand.NewPCG(seed, 2))}, newReverter(t, protocol.RevertLevel)
 			var past *tree.Tree
 			for n := range 12 {
-				if r.write(draw.any()); n == 5 {
+				r.write(draw.any())
+				if n == 5 {
 					past = r.State().Tree
 				}
 			}

@@ -181,7 +181,8 @@ func TestDecodeSessionsRejectsInconsistentTables(t *testing.T) {
 func TestDecodeSlotRejectsAnInvalidFlag(t *testing.T) {
 	for flag, valid := range map[byte]bool{0: true, 1: true, 2: false, 255: false} {
 		d := protocol.Decoder{Rest: []byte{flag, 0, 0, 0, 0, 0, 0}[:1+6*min(flag, 1)]}
-		if decodeSlot(&d); (d.Err == nil) != valid {
+		decodeSlot(&d)
+		if (d.Err == nil) != valid {
 			t.Errorf("flag %d: error %v", flag, d.Err)
 		}
 	}

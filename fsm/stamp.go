@@ -23,7 +23,8 @@ type Stamp struct {
 // nextStamp returns the stamp of the change that was just committed, and advances the state's time.
 func (d *Draft) nextStamp() Stamp {
 	stamp := Stamp{Time: max(d.time, d.proposed), Previous: d.time, Author: d.author}
-	if d.time = stamp.Time; d.automatic && stamp.Time != 0 {
+	d.time = stamp.Time
+	if d.automatic && stamp.Time != 0 {
 		stamp.Author = "gstate:" + append(d.reasons.List(), "cleanup")[0]
 	}
 	return stamp

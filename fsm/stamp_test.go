@@ -87,7 +87,8 @@ func TestChangesListTheTemporaryItemsThatTheyRemove(t *testing.T) {
 		}
 		s.apply(2, s.command("", operations...), s.command("", protocol.Operation{Kind: protocol.OpRemove, Path: tree.Path{"a"}}))
 		got := s.published.Changes[1].Effects().Temporary
-		if slices.SortFunc(got, slices.Compare); fmt.Sprint(slices.CompactFunc(got, slices.Equal)) != "[a.ephemeral a.leased dependent]" {
+		slices.SortFunc(got, slices.Compare)
+		if fmt.Sprint(slices.CompactFunc(got, slices.Equal)) != "[a.ephemeral a.leased dependent]" {
 			t.Errorf("with %d other items: %v", others, got)
 		}
 	}

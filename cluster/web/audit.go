@@ -27,11 +27,13 @@ type stampFilter struct {
 }
 
 func parseStampFilter(query url.Values) (f stampFilter, err error) {
-	if f.author = query.Get("author"); f.author == "" && query.Has("author") {
+	f.author = query.Get("author")
+	if f.author == "" && query.Has("author") {
 		return f, requestparse.Invalid("parameter author is empty; omit it to list all authors")
 	}
 	if query.Has("since") {
-		if f.since, err = api.ParseTime(query.Get("since"), time.Now()); err != nil {
+		f.since, err = api.ParseTime(query.Get("since"), time.Now())
+		if err != nil {
 			return f, requestparse.Invalid("since %.40q: %v", query.Get("since"), err)
 		}
 	}
@@ -61,7 +63,8 @@ func (h *handler) audit(ctx context.Context, c *call) error {
 	page, newest, err := auditPage(h.node, filter, c.before, c.limit)
 	if err == nil && c.before > newest+1 {
 		// A client that pages through another node must not miss what this node has yet to apply.
-		if _, err = h.node.Read(ctx); err == nil {
+		_, err = h.node.Read(ctx)
+		if err == nil {
 			page, _, err = auditPage(h.node, filter, c.before, c.limit)
 		}
 	}

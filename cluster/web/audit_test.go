@@ -58,12 +58,14 @@ func TestAuditNamesTheCallerAndRecordsARetryOnce(t *testing.T) {
 			var page api.Audit
 			err, got := json.Unmarshal(send(mirror, "admin", "GET /v1/audit?"+query, 200), &page), ""
 			for _, r := range page.Records {
-				if got += fmt.Sprint(r.Sequence, " ", r.Author, " ", r.Action); r.Action == "data.import" {
+				got += fmt.Sprint(r.Sequence, " ", r.Author, " ", r.Action)
+				if r.Action == "data.import" {
 					got += " of " + r.Arguments["path"] + " from " + r.Arguments["source"]
 				}
 				got += ";"
 			}
-			if got += fmt.Sprint(page.Next); err != nil || got != want {
+			got += fmt.Sprint(page.Next)
+			if err != nil || got != want {
 				t.Errorf("%s: got %q, %v; want %q", query, got, err, want)
 			}
 		}

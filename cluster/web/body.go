@@ -83,7 +83,8 @@ func (c *call) readRecipeBody(ctx context.Context, required []string, optional .
 		return nil, err
 	}
 	b := &requestparse.RecipeBody{Fields: read}
-	if b.Recipe = b.ItemPath("path"); b.Err != nil {
+	b.Recipe = b.ItemPath("path")
+	if b.Err != nil {
 		return nil, b.Err
 	}
 	return b, c.require(Write, b.Recipe)

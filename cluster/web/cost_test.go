@@ -46,7 +46,8 @@ func newHashingWriter() *hashingWriter {
 
 func (w *hashingWriter) Write(piece []byte) (int, error) {
 	w.sum.Write(piece)
-	if w.length += len(piece); bytes.HasSuffix(piece, []byte("}\n\n")) {
+	w.length += len(piece)
+	if bytes.HasSuffix(piece, []byte("}\n\n")) {
 		w.frames <- struct{}{}
 	}
 	return len(piece), nil

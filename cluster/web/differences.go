@@ -27,7 +27,8 @@ func listedDifferences(old, next tree.Item, path tree.Path) iter.Seq[tree.Change
 					change = tree.Change{Path: append(tree.Path{}, at...), Old: a, New: b}
 				}
 			}
-			if last = change; !yield(change) {
+			last = change
+			if !yield(change) {
 				return
 			}
 		}

@@ -201,7 +201,8 @@ func TestManyChangedChildrenWaitForMemoryAndFewDoNot(t *testing.T) {
 			t.Helper()
 			for line := ""; !strings.HasPrefix(line, "data: "); {
 				var err error
-				if line, err = lines.ReadString('\n'); err != nil {
+				line, err = lines.ReadString('\n')
+				if err != nil {
 					t.Fatal(err)
 				}
 				if got := strings.Count(line, `"key"`); got != children && strings.HasPrefix(line, "data: ") {
@@ -221,12 +222,14 @@ func TestManyChangedChildrenWaitForMemoryAndFewDoNot(t *testing.T) {
 		apply(t, node, cluster.Remove(tree.Path{"users", "u0"}))
 		expect(1)
 		apply(t, node, cluster.Remove(tree.Path{"users"}))
-		if synctest.Wait(); node.WorkMemory().Waiting != 1 {
+		synctest.Wait()
+		if node.WorkMemory().Waiting != 1 {
 			t.Errorf("an event with many children does not wait: %+v", node.WorkMemory())
 		}
 		end()
 		expect(1000)
-		if time.Sleep(time.Second); node.WorkMemory().Queries != 0 {
+		time.Sleep(time.Second)
+		if node.WorkMemory().Queries != 0 {
 			t.Errorf("after the event: %+v", node.WorkMemory())
 		}
 	})

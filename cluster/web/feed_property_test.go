@@ -158,7 +158,8 @@ func (w *feedWorld) follow(ctx context.Context, tab *feedTab, addresses []string
 			}
 			for _, child := range event.Children {
 				var room feedRoom
-				if delete(tab.copy, child.Key); !child.Deleted && err == nil {
+				delete(tab.copy, child.Key)
+				if !child.Deleted && err == nil {
 					err = json.Unmarshal(child.Value, &room)
 					tab.copy[child.Key] = room
 				}

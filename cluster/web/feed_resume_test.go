@@ -164,7 +164,8 @@ func TestGoClientGetsAnIdleFeedsResultOnce(t *testing.T) {
 			var received feedStream
 			nodes, err := client.New(client.Config{Addresses: []string{"a"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 				r.Header.Set("Authorization", "Bearer anna")
-				if requests++; requests == 4 { // between two streams
+				requests++
+				if requests == 4 { // between two streams
 					mustApply(t, node, cluster.Put(tree.Path{"rooms", "anna", "secret"}, "new"))
 				}
 				response, err := fakehttp.Handler(feed.ServeHTTP).RoundTrip(r)

@@ -91,7 +91,8 @@ func setAt(t *testing.T, root map[string]any, path string, value json.RawMessage
 	for _, key := range keys[:len(keys)-1] {
 		root = root[key].(map[string]any)
 	}
-	if delete(root, keys[len(keys)-1]); value != nil {
+	delete(root, keys[len(keys)-1])
+	if value != nil {
 		root[keys[len(keys)-1]] = byPosition(decoded[any](t, value))
 	}
 }
@@ -277,7 +278,8 @@ func TestFeedReportsAMissingRecord(t *testing.T) {
 				for _, e := range s.events(t) {
 					exists = append(exists, e.Exists)
 				}
-				if s.expect(t, 200, "anna", "secret"); !slices.Equal(exists, []bool{false, true, true, false}) {
+				s.expect(t, 200, "anna", "secret")
+				if !slices.Equal(exists, []bool{false, true, true, false}) {
 					t.Errorf("%s with %q:\n%s", text, feedForms[i], s.text())
 				}
 			}

@@ -250,7 +250,8 @@ func (h *handler) respond(w http.ResponseWriter, r *http.Request) {
 func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	r = allowOrigin(h.cfg.CORSOrigins, w, r)
 	if isPreflight(r) {
-		if err = preflight(w, r); err != nil {
+		err = preflight(w, r)
+		if err != nil {
 			h.gate.RecordFailure(r, "(preflight)", StatusOf(err), err)
 		}
 		return err

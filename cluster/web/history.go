@@ -110,7 +110,8 @@ func (h *handler) history(ctx context.Context, c *call) error {
 		if change.Time.Before(filter.since) {
 			break // times never decrease
 		}
-		if examined, reached = examined+1, change.Revision; filter.hasAuthor(change.Author) {
+		examined, reached = examined+1, change.Revision
+		if filter.hasAuthor(change.Author) {
 			entry, bytes := itemChangeOf(path, change)
 			page.Changes, size = append(page.Changes, entry), size+bytes
 		}
@@ -154,7 +155,8 @@ func itemChangeOf(item tree.Path, change cluster.ItemChange) (entry api.ItemChan
 		before, beforeFits := jsonWithin(delta.Old, left)
 		after, afterFits := jsonWithin(delta.New, left-len(before))
 		if !beforeFits || !afterFits {
-			if entry.Omitted++; left > 0 {
+			entry.Omitted++
+			if left > 0 {
 				entry.Summaries = append(entry.Summaries, api.ChangeSummary{
 					Path: path, OldItems: itemCount(delta.Old), NewItems: itemCount(delta.New), OldChildren: delta.Old.Len(), NewChildren: delta.New.Len(),
 				})
@@ -170,7 +172,8 @@ func itemChangeOf(item tree.Path, change cluster.ItemChange) (entry api.ItemChan
 	}
 	before, beforeFits := jsonWithin(change.Old, maxHistoryValueBytes)
 	after, afterFits := jsonWithin(change.New, maxHistoryValueBytes)
-	if entry.Large = !beforeFits || !afterFits; !entry.Large {
+	entry.Large = !beforeFits || !afterFits
+	if !entry.Large {
 		entry.Old, entry.New = before, after
 	}
 	return entry, size + len(entry.Old) + len(entry.New)

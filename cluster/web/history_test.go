@@ -168,7 +168,8 @@ func TestHistoryOfALargeItemHasBoundedPagesOfDifferences(t *testing.T) {
 				}
 				revision--
 			}
-			if before = page.Next; len(body) > 1<<20+100<<10 {
+			before = page.Next
+			if len(body) > 1<<20+100<<10 {
 				t.Errorf("a page has %d bytes", len(body))
 			}
 		}

@@ -107,7 +107,8 @@ func TestConcurrentDuplicatesAreAppliedOnce(t *testing.T) {
 		}
 		clients.Wait()
 		for i, response := range responses {
-			if expect(t, 200, response); response != responses[i/20*20] {
+			expect(t, 200, response)
+			if response != responses[i/20*20] {
 				t.Errorf("%s differs from %s", response, responses[i/20*20])
 			}
 		}
@@ -210,7 +211,8 @@ func TestEphemeralItemOutlivesAShorterOneOfItsNode(t *testing.T) {
 		expect(t, 200, ask(t, c.Node(id), "PUT /v1/state/short?ephemeral=1s 1"))
 		check := func(after time.Duration, want string) {
 			t.Helper()
-			if c.Advance(after); leader.Tree().Root().Value().String() != want {
+			c.Advance(after)
+			if leader.Tree().Root().Value().String() != want {
 				t.Fatalf("the state is %v, want %s", leader.Tree().Root().Value(), want)
 			}
 		}

@@ -96,7 +96,8 @@ func deepen(parent tree.Item, entries []api.Entry, depth, limit int) {
 		for i := range next.entries {
 			item, _ := next.parent.Child(next.entries[i].Key)
 			count := min(item.Len(), limit)
-			if remaining -= count; remaining < 0 {
+			remaining -= count
+			if remaining < 0 {
 				return
 			}
 			if count > 0 {

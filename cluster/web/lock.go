@@ -38,7 +38,8 @@ func (h *handler) acquireLock(ctx context.Context, c *call) error {
 	wait := c.timeout
 	if body.Has("wait") {
 		text, _ := body.Value("wait")
-		if wait, err = api.ParseDuration(text.Str()); err != nil || wait < 0 || wait > MaxTimeout {
+		wait, err = api.ParseDuration(text.Str())
+		if err != nil || wait < 0 || wait > MaxTimeout {
 			return requestparse.Invalid(`body: wait %.40s is not a duration string from "0s" to "1m"`, body["wait"].Text)
 		}
 	}
@@ -68,7 +69,8 @@ func (h *handler) acquireLock(ctx context.Context, c *call) error {
 	case idempotency.FromContext(ctx) != nil:
 		token, err = h.acquireWithKey(ctx, c, waiter, wait)
 	default:
-		if token, err = waiter.Acquire(ctx, &lockStore{h: h, c: c}, wait); err != nil && !errors.Is(err, cluster.ErrNoLeader) && !errors.Is(err, cluster.ErrWrongKind) {
+		token, err = waiter.Acquire(ctx, &lockStore{h: h, c: c}, wait)
+		if err != nil && !errors.Is(err, cluster.ErrNoLeader) && !errors.Is(err, cluster.ErrWrongKind) {
 			_ = h.leaveQueue(ctx, c, waiter) // otherwise the entry expires
 		}
 	}
@@ -132,7 +134,8 @@ func (h *handler) acquireWithKey(ctx context.Context, c *call, w lockqueue.Waite
 			_, err = store.Refresh(ctx, w)
 			return w.Token, err
 		default:
-			if err = h.leaveQueue(ctx, c, w, entryHeld(w, entries[place-1])); !isMoved(err) {
+			err = h.leaveQueue(ctx, c, w, entryHeld(w, entries[place-1]))
+			if !isMoved(err) {
 				return 0, cmp.Or(err, rejection)
 			}
 		}
@@ -177,7 +180,8 @@ func (h *handler) releaseLock(ctx context.Context, c *call) error {
 
 // readWaiter reads the body of a lock route, which has the required fields and may have the optional ones.
 func (c *call) readWaiter(ctx context.Context, required []string, optional ...string) (body requestparse.Fields, w lockqueue.Waiter, err error) {
-	if body, err = c.readUnconditional(ctx, required, optional...); err != nil {
+	body, err = c.readUnconditional(ctx, required, optional...)
+	if err != nil {
 		return nil, w, err
 	}
 	switch {
@@ -196,11 +200,13 @@ func (c *call) readWaiter(ctx context.Context, required []string, optional ...st
 		w.Token, err = body.Revision("token")
 	}
 	if err == nil && body.Has("ttl") {
-		if w.TTL, err = body.TTL("ttl"); err == nil && w.TTL < lockqueue.MinTTL {
+		w.TTL, err = body.TTL("ttl")
+		if err == nil && w.TTL < lockqueue.MinTTL {
 			err = requestparse.Invalid("ttl %v is below the minimum of %v", w.TTL, lockqueue.MinTTL)
 		}
 	}
-	if w.Value = tree.BoolValue(true); err == nil && body.Has("value") {
+	w.Value = tree.BoolValue(true)
+	if err == nil && body.Has("value") {
 		w.Value, err = body.Value("value")
 	}
 	return body, w, requestparse.InField("body", err)

@@ -50,7 +50,8 @@ func TestLockRoutesTakeTurnsWithAMutex(t *testing.T) {
 			waiters.Go(func() {
 				if i%3 == 0 {
 					held, err := mutex.Lock(t.Context())
-					if work(i); err != nil || held.Unlock(t.Context()) != nil {
+					work(i)
+					if err != nil || held.Unlock(t.Context()) != nil {
 						t.Errorf("mutex %d: %v", i, err)
 					}
 					return
@@ -61,7 +62,8 @@ func TestLockRoutesTakeTurnsWithAMutex(t *testing.T) {
 			})
 			c.Advance(100 * time.Millisecond)
 		}
-		if waiters.Wait(); turns != want || c.Converged().Len() != 0 {
+		waiters.Wait()
+		if turns != want || c.Converged().Len() != 0 {
 			t.Errorf("the turns are %s, and the state is %v", turns, c.Converged().Root().Value())
 		}
 	})
@@ -168,7 +170,8 @@ func TestRejectedKeyedTryLockHoldsNothing(t *testing.T) {
 				time.Sleep(delay)
 				expect(t, 200, ask(t, leader, `POST /v1/lock/release {`+holder+`}`))
 				trying.Wait()
-				if statuses[response[:3]] = true; response[:3] == "200" {
+				statuses[response[:3]] = true
+				if response[:3] == "200" {
 					expect(t, 200, ask(t, leader, `POST /v1/lock/release {`+acquired(t, response)+`}`))
 				}
 				if left := ask(t, leader, "GET /v1/lock?path=l&read=linearizable"); left[:3] != "404" {

@@ -182,7 +182,8 @@ func TestPythonAgentOfTheManual(t *testing.T) {
 	deploy("web:3")
 	for lines.Scan() && lines.Text() != "starting acme.apps.web web:3" { // it repeats web:2 if the response was lost
 	}
-	if expectRunning("web:3"); resumes.Load() == 0 {
+	expectRunning("web:3")
+	if resumes.Load() == 0 {
 		t.Error("the agent has not resumed")
 	}
 }

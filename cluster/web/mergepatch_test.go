@@ -88,7 +88,8 @@ func mergeOracle(target, patch any) any {
 		object = map[string]any{}
 	}
 	for key, change := range changes {
-		if object[key] = mergeOracle(object[key], change); change == nil {
+		object[key] = mergeOracle(object[key], change)
+		if change == nil {
 			delete(object, key)
 		}
 	}

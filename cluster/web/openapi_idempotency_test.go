@@ -24,7 +24,8 @@ func TestDescriptionPromisesTheFirstResponseOnlyWhereItIsReturned(t *testing.T) 
 		send := func(method, route, body string, result any) string {
 			w, r := httptest.NewRecorder(), httptest.NewRequest(method, route, strings.NewReader(body))
 			r.Header.Set(api.KeyHeader, fmt.Sprint(requests))
-			if handler.ServeHTTP(w, r); w.Code != http.StatusOK || json.Unmarshal(w.Body.Bytes(), result) != nil {
+			handler.ServeHTTP(w, r)
+			if w.Code != http.StatusOK || json.Unmarshal(w.Body.Bytes(), result) != nil {
 				t.Fatalf("%s: %d %s", route, w.Code, w.Body)
 			}
 			return w.Body.String()

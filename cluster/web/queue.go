@@ -119,7 +119,8 @@ func (h *handler) takeTask(ctx context.Context, c *call) error {
 		return respond(c.w, http.StatusOK, api.TaskTaken{Revision: h.queueRevision()})
 	}
 	defer task.Detach()
-	if err = c.deliver(task); err != nil {
+	err = c.deliver(task)
+	if err != nil {
 		_ = task.Release(taking) // otherwise the claim expires
 	}
 	return err

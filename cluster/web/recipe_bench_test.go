@@ -28,7 +28,8 @@ func BenchmarkRecipePages(b *testing.B) {
 			lock := tree.Path{"locks", key}
 			ops = append(ops, cluster.Insert(lock.Child("e"), true), cluster.Expire(lock.Child("e"), time.Hour), cluster.Declare(recipe.LockAt(lock)))
 			for _, path := range []tree.Path{{"waiting", "tasks", key}, {"dead", "dead", key}, {"delayed", "delayed", fmt.Sprint(due + int64(i)), "tasks", key}} {
-				if ops = append(ops, cluster.Insert(path, task)); i == 0 {
+				ops = append(ops, cluster.Insert(path, task))
+				if i == 0 {
 					ops = append(ops, cluster.Declare(cluster.Recipe{Path: path[:1], Kind: recipe.KindQueue}))
 				}
 			}
@@ -51,7 +52,8 @@ func BenchmarkRecipePages(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
 					response := httptest.NewRecorder()
-					if handler.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/v1/"+page[1], nil)); response.Code != http.StatusOK {
+					handler.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/v1/"+page[1], nil))
+					if response.Code != http.StatusOK {
 						b.Fatal(response.Body)
 					}
 					b.ReportMetric(float64(response.Body.Len()), "response-B")

@@ -160,7 +160,8 @@ func (h *handler) interveneOnce(ctx context.Context, c *call, o recipe.Operator,
 	if err != nil {
 		return 0, err
 	}
-	if request.Since = nil; !first { // the first note shows that the cluster has not lost the key
+	request.Since = nil
+	if !first { // the first note shows that the cluster has not lost the key
 		switch result, _, err := agree(request.Lookup(), 0); {
 		case err == nil && result == notFound:
 			return 0, fmt.Errorf("%w: the first request with this %s found no such holder or task", cluster.ErrNotFound, api.KeyHeader)

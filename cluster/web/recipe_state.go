@@ -97,7 +97,8 @@ func (p *statePage) add(d cluster.Declaration, entries int) {
 	switch {
 	case state.Lock != nil:
 		for i, e := range state.Lock.Entries {
-			if p.bytes += stateBytes + int64(len(e.Key)) + shownBytes(e.Value); p.bytes > maxStateBytes {
+			p.bytes += stateBytes + int64(len(e.Key)) + shownBytes(e.Value)
+			if p.bytes > maxStateBytes {
 				state.Lock.Entries = state.Lock.Entries[:i+1]
 				break
 			}
@@ -117,7 +118,8 @@ func (p *statePage) workersOf(d cluster.Declaration) *api.QueueWorkers {
 	}
 	workers := &api.QueueWorkers{Nodes: map[string]int{}}
 	for i, w := range nodes {
-		if workers.Count += w.Count; i < MaxListed {
+		workers.Count += w.Count
+		if i < MaxListed {
 			workers.Nodes[shownText(w.Node)] = w.Count
 			p.bytes += stateBytes/8 + int64(len(shownText(w.Node)))
 		}
@@ -170,7 +172,8 @@ func (p *statePage) fill(ctx context.Context, c *call, recipes []api.Recipe) err
 		p.in.Attribute(ctx, locks...)
 	}
 	for i, state := range p.states {
-		if setState(&recipes[i], state, p.detailed); state.Queue != nil {
+		setState(&recipes[i], state, p.detailed)
+		if state.Queue != nil {
 			recipes[i].Queue.Workers = p.workers[i]
 		}
 	}

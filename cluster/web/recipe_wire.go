@@ -93,7 +93,8 @@ func partitionsStateOf(a *recipe.Assignment, detailed bool) *api.PartitionsState
 		owned[instance.Name] = []int{}
 	}
 	for partition, owner := range a.Owners {
-		if owner = shownText(owner); owner != "" {
+		owner = shownText(owner)
+		if owner != "" {
 			owned[owner] = append(owned[owner], partition)
 		}
 	}

@@ -102,7 +102,8 @@ func TestRevertRewindsOnlyTheLettersThatTheCallerMayWrite(t *testing.T) {
 			_, putErr := queue.Put(t.Context(), "A")
 			revert := exchange{request: fmt.Sprint("POST /v1/history/revert?path=mail&rev=", node.(*cluster.Node).Tree().Revision()), header: http.Header{"Authorization": {"Bearer anna"}}}
 			task, err := queue.Take(t.Context())
-			if err = errors.Join(parseErr, putErr, err, task.GiveUp(t.Context(), nil)); err != nil {
+			err = errors.Join(parseErr, putErr, err, task.GiveUp(t.Context(), nil))
+			if err != nil {
 				t.Fatal(err)
 			}
 			response := readAll(t, revert.perform(t, web.Handler(node, web.Config{Authorize: rules.Authorize})).Body)

@@ -147,7 +147,8 @@ func TestClientsReportARollback(t *testing.T) {
 
 				network.Partition([]string{"a"}, []string{"m"})
 				node.Close()
-				if time.Sleep(time.Minute); c.rollback {
+				time.Sleep(time.Minute)
+				if c.rollback {
 					member.Dir = snapshot
 				}
 				node = open(member)

@@ -68,7 +68,8 @@ const (
 
 // spend charges for one item of the given size, and reports whether the search may continue.
 func (s *searcher) spend(bytes int) bool {
-	if s.work -= max(bytes/searchBytes, 1); s.checked-s.work < checkEvery {
+	s.work -= max(bytes/searchBytes, 1)
+	if s.checked-s.work < checkEvery {
 		return s.work >= 0
 	}
 	s.checked = s.work

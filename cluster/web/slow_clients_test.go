@@ -44,7 +44,8 @@ func smallServer(t *testing.T, test func(t *testing.T, node *cluster.Node, dial 
 			return conn
 		})
 		server.Close()
-		if c.Advance(10 * time.Minute); node.WorkMemory().Used != 0 {
+		c.Advance(10 * time.Minute)
+		if node.WorkMemory().Used != 0 {
 			t.Errorf("after all clients have left: %+v", node.WorkMemory())
 		}
 	}, func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget })
@@ -69,7 +70,8 @@ func TestStalledReadersDoNotKeepOldTrees(t *testing.T) {
 					}
 					time.Sleep(500 * time.Millisecond)
 					work := node.WorkMemory()
-					if peak = max(peak, work.OldTrees); work.OldTrees > work.Limit*9/8 {
+					peak = max(peak, work.OldTrees)
+					if work.OldTrees > work.Limit*9/8 {
 						t.Fatalf("round %d: %+v", round, work)
 					}
 					fmt.Fprintf(dial(), "%s HTTP/1.1\r\nHost: server\r\nContent-Length: %d\r\n\r\n%s", request, len(bodyOf(request)), bodyOf(request))
@@ -118,7 +120,8 @@ func TestStalledUploadsDoNotStarveOtherRequests(t *testing.T) {
 						t.Fatal(err)
 					}
 					text, _ := io.ReadAll(response.Body)
-					if response.Body.Close(); response.StatusCode != http.StatusCreated || time.Since(began) > put.within {
+					response.Body.Close()
+					if response.StatusCode != http.StatusCreated || time.Since(began) > put.within {
 						t.Errorf("%d bytes: status %d after %v: %s", put.bytes, response.StatusCode, time.Since(began), text)
 					}
 				}
@@ -156,7 +159,8 @@ func TestBuffersOfStalledReadersAreCharged(t *testing.T) {
 			for range 10 {
 				fmt.Fprintf(dial(), "GET %s HTTP/1.1\r\nHost: server\r\n\r\n", target)
 			}
-			if time.Sleep(time.Second); node.WorkMemory().Queries < 10*64<<10 {
+			time.Sleep(time.Second)
+			if node.WorkMemory().Queries < 10*64<<10 {
 				t.Errorf("%s: %+v", target, node.WorkMemory())
 			}
 		})

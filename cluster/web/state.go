@@ -135,7 +135,8 @@ func (h *handler) write(ctx context.Context, c *call, status int, operation clus
 
 // writeOptions returns the conditions and the lifetime operations that a request adds to its write.
 func (h *handler) writeOptions(ctx context.Context, c *call) (conditions []cluster.Condition, lifetimes []cluster.Op, err error) {
-	if conditions, err = h.conditionsOf(ctx, c.r.Header, c.path); err != nil {
+	conditions, err = h.conditionsOf(ctx, c.r.Header, c.path)
+	if err != nil {
 		return nil, nil, err
 	}
 	if c.held != nil {

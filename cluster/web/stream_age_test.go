@@ -229,7 +229,8 @@ func TestGoClientFollowsEveryChangeBetweenStreams(t *testing.T) {
 			last, resets := node.Tree().Revision(), 0
 			watching.Go(func() {
 				for event, err := range nodes.Watch(ctx, tree.Path{"n"}, client.EveryChange(), client.Since(last)) {
-					if ended = err; err != nil {
+					ended = err
+					if err != nil {
 						return
 					}
 					if event.Reset {
@@ -305,7 +306,8 @@ func TestGoClientPassesThroughMiddlewareWithoutAPause(t *testing.T) {
 			var requests atomic.Int64
 			h := streamHandlers(node, 5*time.Second, true, nil)[name]
 			middleware := fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
-				if requests.Add(1); signedOut.Load() {
+				requests.Add(1)
+				if signedOut.Load() {
 					w.WriteHeader(http.StatusUnauthorized)
 					return
 				}
@@ -329,7 +331,8 @@ func TestGoClientPassesThroughMiddlewareWithoutAPause(t *testing.T) {
 			defer cancel()
 			watching.Go(func() {
 				for event, err := range nodes.Watch(ctx, tree.Path{"rooms", "anna"}, client.OnConnect(func(at string) { connections = append(connections, at) })) {
-					if ended = err; err == nil && revision.Swap(event.Revision) >= event.Revision {
+					ended = err
+					if err == nil && revision.Swap(event.Revision) >= event.Revision {
 						t.Errorf("%s: revision %d is repeated", name, event.Revision)
 					}
 				}
@@ -455,7 +458,8 @@ func TestGoClientMissesNoChildBetweenStreams(t *testing.T) {
 						clear(copies[i])
 					}
 					for _, child := range event.Children {
-						if copies[i][child.Key] = true; child.Deleted {
+						copies[i][child.Key] = true
+						if child.Deleted {
 							delete(copies[i], child.Key)
 						}
 					}
@@ -490,11 +494,13 @@ func TestLockOutlastsTheStreamsThatWatchIt(t *testing.T) {
 		}
 		held, stop := nodes.Hold(t.Context(), lock)
 		defer stop()
-		if time.Sleep(time.Minute); held.Err() != nil {
+		time.Sleep(time.Minute)
+		if held.Err() != nil {
 			t.Fatal(context.Cause(held))
 		}
 		mustApply(t, node, cluster.Delete(lock.Entry))
-		if time.Sleep(600 * time.Millisecond); held.Err() == nil {
+		time.Sleep(600 * time.Millisecond)
+		if held.Err() == nil {
 			t.Error("the holder has not noticed that its lock is broken")
 		}
 		time.Sleep(time.Second)

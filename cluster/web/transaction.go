@@ -63,7 +63,8 @@ func (h *handler) outcome(ctx context.Context, c *call) error {
 	}
 	text, err := body.Value("write")
 	id, malformed := cluster.ParseWriteID(text.Str())
-	if err = cmp.Or(err, requestparse.InField("write", malformed)); err != nil {
+	err = cmp.Or(err, requestparse.InField("write", malformed))
+	if err != nil {
 		return requestparse.InField("body", err)
 	}
 	result, err := h.node.Outcome(ctx, id)

@@ -113,7 +113,8 @@ func (o *options) set(name, text string) (err error) {
 		return o.setDuration(name, text)
 	case "at":
 		o.at, o.exact = new(time.Time), true
-		if *o.at, err = api.ParseTime(text, time.Now()); err != nil {
+		*o.at, err = api.ParseTime(text, time.Now())
+		if err != nil {
 			return requestparse.Invalid("at %.40q: %v", text, err)
 		}
 	case "read":
@@ -176,15 +177,18 @@ func (o *options) set(name, text string) (err error) {
 func (o *options) setDuration(name, text string) (err error) {
 	switch name {
 	case "timeout":
-		if o.timeout, err = api.ParseDuration(text); err != nil || o.timeout <= 0 || o.timeout > MaxTimeout {
+		o.timeout, err = api.ParseDuration(text)
+		if err != nil || o.timeout <= 0 || o.timeout > MaxTimeout {
 			return requestparse.Invalid("timeout %.40q is not a duration above 0 and up to %v, such as 2s", text, MaxTimeout)
 		}
 	case "progress":
-		if o.progress, err = api.ParseDuration(text); err != nil || o.progress < MinProgress {
+		o.progress, err = api.ParseDuration(text)
+		if err != nil || o.progress < MinProgress {
 			return requestparse.Invalid("progress %.40q is not a duration of at least %v, such as 10s", text, MinProgress)
 		}
 	case "pace":
-		if o.pace, err = api.ParseDuration(text); err != nil || o.pace < 0 || o.pace > MaxTimeout {
+		o.pace, err = api.ParseDuration(text)
+		if err != nil || o.pace < 0 || o.pace > MaxTimeout {
 			return requestparse.Invalid("pace %.40q is not a duration up to %v, such as 250ms", text, MaxTimeout)
 		}
 	}

@@ -118,7 +118,8 @@ func (c *call) queryInURL() (tree.Query, error) {
 func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (release func(), _ error) {
 	release = func() {}
 	t, err := h.read(ctx, options{})
-	if err = cmp.Or(err, c.require(Read, query.Path())); err != nil {
+	err = cmp.Or(err, c.require(Read, query.Path()))
+	if err != nil {
 		return release, err
 	}
 	// With OnlyRevisions the query has no shape, and events carry no data. A query with a bound on

@@ -33,7 +33,8 @@ func (w *callerWatches) admit(name string) (release func(), _ error) {
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.open[name]--; w.open[name] == 0 {
+		w.open[name]--
+		if w.open[name] == 0 {
 			delete(w.open, name)
 		}
 	}, nil

@@ -286,7 +286,8 @@ func (f *follower) send(event cluster.Event, large bool, encode func() (jsonwrit
 	if err != nil {
 		return err
 	}
-	if frame = f.withPosition(frame, event.Position()); first && c.isEventSource() {
+	frame = f.withPosition(frame, event.Position())
+	if first && c.isEventSource() {
 		frame = withRetry(frame)
 	}
 	err = f.out.send(f.ctx, frame)

@@ -63,7 +63,8 @@ func TestEachClientWatchesItsOwnPage(t *testing.T) {
 				w, text := newHashingWriter(), fmt.Sprintf("users[order -score offset %d limit 20]", 20*len(pages))
 				w.frames = make(chan struct{}, 2) // a replay also sends a mark
 				stops = append(stops, w.open(t, node, "text="+url.QueryEscape(text)+parameters))
-				if pages = append(pages, w); strings.Contains(mode, "every=true&") {
+				pages = append(pages, w)
+				if strings.Contains(mode, "every=true&") {
 					<-w.frames
 				}
 			}
@@ -131,17 +132,20 @@ func TestLargeReadsWaitForMemoryAndSmallOnesDoNot(t *testing.T) {
 			}
 		}
 		apply(t, node, cluster.Set(tree.Path{"more"}, make([]int, 1000)))
-		if synctest.Wait(); node.WorkMemory().Waiting != 1 {
+		synctest.Wait()
+		if node.WorkMemory().Waiting != 1 {
 			t.Errorf("an event with large changes does not wait: %+v", node.WorkMemory())
 		}
 		end()
 		for line := ""; !strings.Contains(line, `"changes"`); {
 			var err error
-			if line, err = changes.ReadString('\n'); err != nil {
+			line, err = changes.ReadString('\n')
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		if time.Sleep(time.Second); node.WorkMemory().Queries != 0 {
+		time.Sleep(time.Second)
+		if node.WorkMemory().Queries != 0 {
 			t.Errorf("after the event: %+v", node.WorkMemory())
 		}
 	})

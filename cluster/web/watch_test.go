@@ -309,7 +309,8 @@ func TestAnEventWaitsForACommentAndNotTheOtherWay(t *testing.T) {
 		var writing int
 		var frames strings.Builder
 		web.Handler(node, web.Config{Authorize: policy.Everyone, KeepAlive: time.Second}).ServeHTTP(gatedWriter{httptest.NewRecorder(), func(frame string) error {
-			if writing++; writing != 1 {
+			writing++
+			if writing != 1 {
 				t.Error("two frames are written at once")
 			}
 			pause := 500 * time.Millisecond

@@ -295,7 +295,8 @@ func TestLargestBodyIsAccepted(t *testing.T) {
 		t.Fatal(err)
 	}
 	operations[3] = Operation{Kind: OpSet, Path: tree.Path{"a"}, Value: tree.StringValue(value[:MaxCommandBytes-MaxHeaderBytes-len(body)-8])}
-	if body, err = EncodeBody(Transaction{Operations: operations}); err != nil {
+	body, err = EncodeBody(Transaction{Operations: operations})
+	if err != nil {
 		t.Fatal(err)
 	}
 	command := AppendCommand(nil, KindApply, Header{math.MaxUint64, math.MaxUint64, math.MaxUint64}, body)

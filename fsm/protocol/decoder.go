@@ -119,9 +119,14 @@ func (d *Decoder) shortPath() tree.Path {
 			return nil
 		}
 		key := rest[1 : 1+rest[0]]
-		if rest = rest[1+len(key):]; i < len(d.last) && d.last[i] == string(key) {
+		rest = rest[1+len(key):]
+		if i < len(d.last) && d.last[i] == string(key) {
 			path[i] = d.last[i]
-		} else if path[i] = string(key); path[i:i+1].Validate() != nil {
+			continue
+		}
+		path[i] = string(key)
+		err := path[i : i+1].Validate()
+		if err != nil {
 			return nil
 		}
 	}

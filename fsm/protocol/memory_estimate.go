@@ -250,7 +250,8 @@ func (e *Estimator) operations() {
 			e.Cost += size.owner.keys * LookupCost
 		case OpOnLeave:
 			var encoded []byte
-			if encoded, stores = e.OnLeave(); len(encoded) > 1 { // an empty list takes one byte
+			encoded, stores = e.OnLeave()
+			if len(encoded) > 1 { // an empty list takes one byte
 				size.OnLeave = OwnModel.Registered(encoded)
 			}
 		}

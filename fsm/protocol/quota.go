@@ -100,7 +100,8 @@ func QuotaOf(path tree.Path, value tree.Value) (PathQuota, error) {
 		if !ok {
 			continue
 		}
-		if known++; member.Kind() != tree.Int || member.Int() < 1 {
+		known++
+		if member.Kind() != tree.Int || member.Int() < 1 {
 			return PathQuota{}, fmt.Errorf("%w: quota of %v %s; the limit must be an integer from 1 to %d", tree.ErrInvalid, member, name, int64(math.MaxInt64))
 		}
 		limits[i] = uint64(member.Int())

@@ -155,7 +155,8 @@ func TestStalledBodyClosesConnection(t *testing.T) {
 
 func TestWatchOutlastsBodyTimeout(t *testing.T) {
 	answer, err := sendRaw(t, func(w http.ResponseWriter, r *http.Request) {
-		if time.Sleep(3 * bodyTimeout); r.Context().Err() == nil {
+		time.Sleep(3 * bodyTimeout)
+		if r.Context().Err() == nil {
 			io.WriteString(w, "event")
 		}
 	}, "GET /watch HTTP/1.1\r\nConnection: close")
@@ -175,13 +176,15 @@ func TestHTTP2RequestsCountLikeConnections(t *testing.T) {
 			go func() {
 				r, w := httptest.NewRequestWithContext(server.ConnContext(t.Context(), conn), "GET", "/", nil), httptest.NewRecorder()
 				r.ProtoMajor = 2
-				if server.Handler.ServeHTTP(w, r); w.Code == http.StatusTooManyRequests {
+				server.Handler.ServeHTTP(w, r)
+				if w.Code == http.StatusTooManyRequests {
 					rejected.Add(1)
 				}
 			}()
 			synctest.Wait()
 		}
-		if close(release); rejected.Load() != 7 {
+		close(release)
+		if rejected.Load() != 7 {
 			t.Errorf("%d of 20 requests were rejected, want 7", rejected.Load())
 		}
 	})
@@ -315,10 +318,12 @@ func TestServerForAnyHandlerLimitsOnlyIdleConnections(t *testing.T) {
 			}()
 			time.Sleep(time.Millisecond)
 		}
-		if time.Sleep(time.Hour + time.Second); open.Load() != 4 {
+		time.Sleep(time.Hour + time.Second)
+		if open.Load() != 4 {
 			t.Errorf("%d idle connections are open, want 4", open.Load())
 		}
-		if time.Sleep(idleTimeout); open.Load() != 0 {
+		time.Sleep(idleTimeout)
+		if open.Load() != 0 {
 			t.Errorf("%d connections have outlasted the timeout", open.Load())
 		}
 	})

@@ -70,7 +70,8 @@ func (c *headerConn) Read(p []byte) (int, error) {
 		select {
 		case c.turns <- struct{}{}:
 			c.mu.Lock()
-			if c.hasTurn = true; c.isClosed || !c.inHeader {
+			c.hasTurn = true
+			if c.isClosed || !c.inHeader {
 				c.endTurnLocked()
 			}
 			c.mu.Unlock()
@@ -103,7 +104,8 @@ func (c *headerConn) endTurnLocked() {
 // Close implements net.Conn.
 func (c *headerConn) Close() error {
 	c.mu.Lock()
-	if c.endTurnLocked(); !c.isClosed {
+	c.endTurnLocked()
+	if !c.isClosed {
 		c.isClosed = true
 		close(c.closed)
 	}

@@ -91,7 +91,8 @@ func TestPausedReaderHasNoAckTimeout(t *testing.T) {
 	}
 	await("reading again", time.Hour)
 	server.Close()
-	if l.check(); len(l.conns) != 0 {
+	l.check()
+	if len(l.conns) != 0 {
 		t.Error("the listener keeps a closed connection")
 	}
 }

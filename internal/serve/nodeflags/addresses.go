@@ -25,7 +25,8 @@ func OnLoopback(address *string) bool {
 func (c *Node) defaultHosts() error {
 	var hostless, remote string
 	for i := range c.Config.Join {
-		if OnLoopback(&c.Config.Join[i]); !isLoopback(c.Config.Join[i]) {
+		OnLoopback(&c.Config.Join[i])
+		if !isLoopback(c.Config.Join[i]) {
 			remote = c.Config.Join[i]
 		}
 	}

@@ -47,14 +47,16 @@ func (c *Node) openBackups(extensions Extensions) error {
 		return err
 	}
 	if b.from != "" {
-		if config.RestoreFrom, err = extensions.OpenArchive(b.from, keys); err != nil {
+		config.RestoreFrom, err = extensions.OpenArchive(b.from, keys)
+		if err != nil {
 			return fmt.Errorf("%s: %w", Origin(flags, "restore-from"), err)
 		}
 	}
 	if b.to == "" {
 		return nil
 	}
-	if config.To, err = extensions.OpenArchive(b.to, keys); err != nil {
+	config.To, err = extensions.OpenArchive(b.to, keys)
+	if err != nil {
 		return fmt.Errorf("%s: %w", Origin(flags, "backup-to"), err)
 	}
 	if config.To.Name != "" {

@@ -106,7 +106,8 @@ func (c *Node) Register(flags *pflag.FlagSet) {
 // backup stores, without contacting them, only if backups is set. It does not set Logger and Network.
 func (c *Node) Complete(extensions Extensions, backups bool) error {
 	if c.storage == "wal" {
-		if c.Config.Storage = extensions.WAL; extensions.WAL == nil {
+		c.Config.Storage = extensions.WAL
+		if extensions.WAL == nil {
 			return c.problem("{storage} wal and its segment files %w", errNoExtension)
 		}
 	}
@@ -154,7 +155,8 @@ func (c *Node) Role() certs.Role {
 // Connect sets Config.Logger and Config.Network. It loads the certificate files, which are reloaded whenever
 // they change, and fails only because of those.
 func (c *Node) Connect(logger hclog.Logger) error {
-	if c.Config.Logger = logger; c.Plaintext {
+	c.Config.Logger = logger
+	if c.Plaintext {
 		c.Config.Network = transport.Plaintext
 	}
 	if c.Certs == "" {

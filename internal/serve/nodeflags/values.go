@@ -100,7 +100,8 @@ func listText(text string, splitAtSpace bool) string {
 	}
 	var entries []string
 	for entry := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || splitAtSpace && unicode.IsSpace(r) }) {
-		if entry = strings.TrimSpace(entry); entry != "" {
+		entry = strings.TrimSpace(entry)
+		if entry != "" {
 			entries = append(entries, entry)
 		}
 	}

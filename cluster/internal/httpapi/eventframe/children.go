@@ -26,7 +26,8 @@ type childChanges struct {
 // so that a client need not know whether the node still had its previous result.
 func childChangesOf(e cluster.Event, parent tree.Path) childChanges {
 	c := childChanges{parent: parent, revision: e.Revision}
-	if c.current, c.previous = e.Results(); e.Reset {
+	c.current, c.previous = e.Results()
+	if e.Reset {
 		c.previous = nil
 	}
 	return c
@@ -92,7 +93,8 @@ func (c childChanges) memory() (bytes int64) {
 			continue
 		}
 		_, value := tree.Internals.MemoryOfResult(r)
-		if unbuilt += value; value == 0 && r.Exists() {
+		unbuilt += value
+		if value == 0 && r.Exists() {
 			built, _ := r.Value()
 			bytes += changeMemory
 			if kind := built.Kind(); kind == tree.Object || kind == tree.Array {

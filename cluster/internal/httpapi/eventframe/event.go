@@ -223,7 +223,8 @@ func changesMemory(changes []tree.Delta, steps []step) (bytes int64) {
 		bytes += changeMemory + 16*int64(len(d.Path)) + BuiltMemory*int64(d.Old.Size().Items+d.New.Size().Items-2)
 	}
 	for _, s := range steps {
-		if bytes += changeMemory + int64(len(s.Path)); s.Value != nil {
+		bytes += changeMemory + int64(len(s.Path))
+		if s.Value != nil {
 			bytes += BuiltMemory * int64(s.Value.Size().Items)
 		}
 	}

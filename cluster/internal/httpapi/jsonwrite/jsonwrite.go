@@ -72,7 +72,8 @@ type yieldingWriter struct {
 
 // Write implements io.Writer.
 func (y *yieldingWriter) Write(p []byte) (int, error) {
-	if y.written += len(p); y.written >= BufferBytes {
+	y.written += len(p)
+	if y.written >= BufferBytes {
 		y.written = 0
 		runtime.Gosched()
 	}
@@ -144,7 +145,8 @@ func List[T any](j *Writer, elements []T, write func(T)) {
 		if i > 0 {
 			j.Text(",")
 		}
-		if write(element); j.err != nil {
+		write(element)
+		if j.err != nil {
 			return
 		}
 	}
@@ -163,7 +165,8 @@ type measure struct {
 }
 
 func (m *measure) Write(piece []byte) (int, error) {
-	if m.length += len(piece); m.length <= m.keep {
+	m.length += len(piece)
+	if m.length <= m.keep {
 		m.kept = append(m.kept, piece...)
 	} else if m.ctx.Err() != nil {
 		return 0, context.Cause(m.ctx)

@@ -27,7 +27,8 @@ type Plan struct {
 func Merge(t *tree.Tree, path tree.Path, patch tree.Value) Plan {
 	item, _ := t.Get(path)
 	plan := Plan{Revision: t.Revision()}
-	if plan.build(path, item, patch); len(plan.Guards) > maxMergeGuards && item.Exists() {
+	plan.build(path, item, patch)
+	if len(plan.Guards) > maxMergeGuards && item.Exists() {
 		plan = Plan{Revision: t.Revision(), coarse: true, Guards: []cluster.Condition{cluster.Unmodified(path, t.Revision())}}
 		plan.build(path, item, patch)
 	}

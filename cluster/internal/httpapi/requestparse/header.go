@@ -21,7 +21,8 @@ func RejectConditions(header http.Header) error {
 
 func ReadConditions(header http.Header) (match, noneMatch Tags, err error) {
 	// An empty If-None-Match is an empty list, which a client without a cached copy may send.
-	if match, err = TagsOf(header, "If-Match"); err == nil && strings.Join(header.Values("If-None-Match"), "") != "" {
+	match, err = TagsOf(header, "If-Match")
+	if err == nil && strings.Join(header.Values("If-None-Match"), "") != "" {
 		noneMatch, err = TagsOf(header, "If-None-Match")
 	}
 	return match, noneMatch, err
@@ -66,10 +67,12 @@ func TagsOf(header http.Header, name string) (Tags, error) {
 		} else if !quoted || tag == "*" { // "*" is a misspelled wildcard
 			return Tags{}, err
 		}
-		if after = strings.TrimLeft(after, " \t"); after != "" && after[0] != ',' {
+		after = strings.TrimLeft(after, " \t")
+		if after != "" && after[0] != ',' {
 			return Tags{}, Invalid("%s %.40q lacks a comma between its entity tags", name, text)
 		}
-		if rest = strings.TrimLeft(after, separators); rest == "" {
+		rest = strings.TrimLeft(after, separators)
+		if rest == "" {
 			return parsed, nil
 		}
 	}

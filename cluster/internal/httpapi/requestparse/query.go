@@ -61,7 +61,8 @@ func CountTokens(query []byte) (tokens int) {
 				}
 			}
 		default:
-			if inWord = true; !wasInWord {
+			inWord = true
+			if !wasInWord {
 				tokens++
 			}
 		}

@@ -244,13 +244,15 @@ func declareForm(declare func(cluster.Recipe) cluster.Op) Form[cluster.Op] {
 
 // readRecipe parses the recipe whose path is in the named field. The write validates the kind.
 func readRecipe(clause Fields, name string) (r cluster.Recipe, err error) {
-	if r.Path, err = clause.Path(name); err != nil {
+	r.Path, err = clause.Path(name)
+	if err != nil {
 		return r, err
 	} else if len(r.Path) == 0 {
 		return r, Invalid("%s: the root cannot be a recipe", name)
 	}
 	kind, err := clause.Value("kind")
-	if r.Kind = kind.Str(); err != nil || kind.Kind() != tree.String {
+	r.Kind = kind.Str()
+	if err != nil || kind.Kind() != tree.String {
 		return r, Invalid("kind %.40s is not a string", clause["kind"].Text)
 	}
 	if clause.Has("class") {
