@@ -20,7 +20,7 @@ const (
 // withRecipes returns a driver whose item r is storedRecord, with sequences and a queue. The item s has recipes without tasks.
 func withRecipes(t *testing.T, level protocol.Level) *driver {
 	declare := func(path, kind string, class Class) protocol.Operation {
-		return protocol.Declare{Declaration: Declaration{Path: parsePath(t, path), Kind: kind, Class: class}}.Operation()
+		return protocol.Declare{Path: parsePath(t, path), Kind: kind, Class: class}.Operation()
 	}
 	d := newDriver(t, level)
 	d.must(declare("r.ids", "ids", protocol.ClassSequence), declare("r.parts.a.ids", "ids", protocol.ClassSequence), declare("r.mail", "queue", protocol.ClassProgress),

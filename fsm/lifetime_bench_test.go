@@ -38,7 +38,7 @@ func BenchmarkLifetimes(b *testing.B) {
 	}
 	queue := func(d *driver, first int) []*raft.Log {
 		at := tree.Path{"queues", "mail"}
-		declare := protocol.Declare{Declaration: Declaration{Path: at, Kind: "queue", Class: protocol.ClassProgress}}.Operation()
+		declare := protocol.Declare{Path: at, Kind: "queue", Class: protocol.ClassProgress}.Operation()
 		task := tree.ObjectValue(map[string]tree.Value{"value": word(first), "deliveries": tree.IntValue(0)})
 		put, claim, acks := []protocol.Operation{declare, write(protocol.OpSet, task, at.Child("tasks", "last")...)}, []protocol.Operation{declare}, [][]protocol.Operation{}
 		for i := range batch {
@@ -52,7 +52,7 @@ func BenchmarkLifetimes(b *testing.B) {
 	}
 	lock := func(d *driver, first int) (logs []*raft.Log) {
 		at := tree.Path{"locks", "report"}
-		declare := protocol.Declare{Declaration: Declaration{Path: at, Kind: "mutex", Class: protocol.ClassLive}}.Operation()
+		declare := protocol.Declare{Path: at, Kind: "mutex", Class: protocol.ClassLive}.Operation()
 		for i := range batch {
 			entry := at.Child(scatteredKey(first + i))
 			logs = append(logs, d.entry([]protocol.Operation{write(protocol.OpInsert, word(i), entry...), day(entry...), {Kind: protocol.OpDeleteWhenEmpty, Path: at}, declare}),

@@ -30,8 +30,8 @@ func (d *Draft) noteSubtree(path tree.Path, item tree.Item) bool {
 	if !d.lifetimes.ordered {
 		return false
 	}
-	for i := len(r.subtrees) - 1; i >= 0; i-- {
-		if path.HasPrefix(r.subtrees[i].path) {
+	for _, subtree := range slices.Backward(r.subtrees) {
+		if path.HasPrefix(subtree.path) {
 			return true
 		}
 	}

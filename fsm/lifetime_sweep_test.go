@@ -40,7 +40,7 @@ func TestCoordinationMemoryDoesNotVisitOtherLeases(t *testing.T) {
 	d.fill(tree.Path{"sessions"}, 100, day())
 	long := strings.Repeat("l", protocol.MaxPlainKey)
 	for _, lock := range []tree.Path{{"lock"}, {long, "a"}, {long, "b"}} {
-		d.fill(lock, 1, day(), protocol.Declare{Declaration: Declaration{Path: lock, Kind: "lock", Class: protocol.ClassLive}}.Operation())
+		d.fill(lock, 1, day(), protocol.Declare{Path: lock, Kind: "lock", Class: protocol.ClassLive}.Operation())
 	}
 	if visited := len(slices.Collect(d.State().recipeRecords)); visited != 3 || d.State().CoordinationMemory(1<<20) == 0 {
 		t.Errorf("visited %d records, want the 3 of the locks", visited)

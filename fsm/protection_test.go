@@ -65,7 +65,7 @@ func TestValueDoesNotOverwriteALiveRecipe(t *testing.T) {
 		return []protocol.Operation{writeText(t, kind, path, json)}
 	}
 	declare := func(path, kind string, class Class) protocol.Operation {
-		return protocol.Declare{Declaration: Declaration{Path: parsePath(t, path), Kind: kind, Class: class}}.Operation()
+		return protocol.Declare{Path: parsePath(t, path), Kind: kind, Class: class}.Operation()
 	}
 	setup := []protocol.Operation{
 		declare("orders.x.lock", "lock", protocol.ClassLive), declare("0.lock", "lock", protocol.ClassLive), declare("p.parts", "partitions", protocol.ClassLive),
@@ -107,8 +107,8 @@ func TestEntryOfALiveRecipeCannotBecomePermanent(t *testing.T) {
 		return []protocol.Operation{{Kind: protocol.OpPersist, Path: parsePath(t, path)}}
 	}
 	setup := []protocol.Operation{
-		protocol.Declare{Declaration: Declaration{Path: tree.Path{"lock"}, Kind: "lock", Class: protocol.ClassLive}}.Operation(),
-		protocol.Declare{Declaration: Declaration{Path: tree.Path{"queue"}, Kind: "queue", Class: protocol.ClassProgress}}.Operation(),
+		protocol.Declare{Path: tree.Path{"lock"}, Kind: "lock", Class: protocol.ClassLive}.Operation(),
+		protocol.Declare{Path: tree.Path{"queue"}, Kind: "queue", Class: protocol.ClassProgress}.Operation(),
 		set(t, "lock", `{"leased":true,"ephemeral":true,"data":{"draft":1}}`), set(t, "queue.a", `1`), set(t, "draft", `1`),
 		writeText(t, protocol.OpEphemeral, "lock.ephemeral", `60000`),
 	}

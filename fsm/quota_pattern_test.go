@@ -95,7 +95,7 @@ func TestPatternsRejectExactlyTheWritesThatExceedThem(t *testing.T) {
 			return tree.ObjectValue(map[string]tree.Value{path()[0]: value(depth - 1), path()[0]: value(depth - 1)})
 		}
 		for range 1 + r.IntN(4) {
-			q := protocol.PathQuota{Path: path(), Quota: Quota{Items: r.Uint64N(9), Bytes: r.Uint64N(90), Children: r.Uint64N(4)}}
+			q := protocol.PathQuota{Path: path(), Items: r.Uint64N(9), Bytes: r.Uint64N(90), Children: r.Uint64N(4)}
 			q.Wildcards = 1 + r.Uint64N(1<<len(q.Path)-1)
 			for i := range q.Path {
 				if q.IsWildcard(i) {
@@ -104,7 +104,7 @@ func TestPatternsRejectExactlyTheWritesThatExceedThem(t *testing.T) {
 			}
 			m.expect("", q.Operation())
 		}
-		m.expect("", protocol.PathQuota{Path: path(), Quota: Quota{Items: 1 << 30}}.Operation())
+		m.expect("", protocol.PathQuota{Path: path(), Items: 1 << 30}.Operation())
 		quotas := m.State().Quotas()
 		rank := func(q protocol.PathQuota) string { return string(reversed(fmt.Appendf(nil, "%03b", q.Wildcards))) }
 		slices.SortFunc(quotas, func(a, b protocol.PathQuota) int { return strings.Compare(rank(a), rank(b)) })
@@ -196,7 +196,7 @@ func TestPatternCostDoesNotDependOnOtherMatches(t *testing.T) {
 func TestSearchForMatchesStopsAtMaxCost(t *testing.T) {
 	m := newPatternMachine(t, protocol.KnownLevel)
 	long := tree.Path{"list", strings.Repeat("k", 1000)}
-	m.expect("", protocol.PathQuota{Path: tree.Path{"list", "*", long[1]}, Wildcards: 2, Quota: Quota{Items: 1}}.Operation())
+	m.expect("", protocol.PathQuota{Path: tree.Path{"list", "*", long[1]}, Wildcards: 2, Items: 1}.Operation())
 	m.expect("", set(t, "list", "["+strings.Repeat("[],", 999)+"[]]"))
 	var operations []protocol.Operation
 	for range 100 {
@@ -239,7 +239,7 @@ func consume(tenant string, key, elements int) []protocol.Operation {
 	queue := tree.Path{"t", tenant, "q"}
 	return []protocol.Operation{
 		{Kind: protocol.OpSet, Path: queue.Child(fmt.Sprint("k", key)), Value: tree.ArrayValue(make([]tree.Value, elements)...)},
-		protocol.Declare{Declaration: Declaration{Path: queue, Kind: "test", Class: protocol.ClassData}, Need: protocol.NeedRoom}.Operation(),
+		protocol.Declare{Path: queue, Kind: "test", Class: protocol.ClassData, Need: protocol.NeedRoom}.Operation(),
 	}
 }
 

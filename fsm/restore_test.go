@@ -55,7 +55,7 @@ func TestRestoreMergesQuotas(t *testing.T) {
 	}
 	saved, m := withQuotas(1, "a", "b").State(), withQuotas(2, "b", "c")
 	restoreInto(t, m, Backup{Tree: saved.Tree, Lives: saved.Lasting()})
-	want := []protocol.PathQuota{{Path: tree.Path{"a"}, Wildcards: 0, Quota: Quota{Items: 1}}, {Path: tree.Path{"b"}, Wildcards: 0, Quota: Quota{Items: 1}}, {Path: tree.Path{"c"}, Wildcards: 0, Quota: Quota{Items: 2}}}
+	want := []protocol.PathQuota{{Path: tree.Path{"a"}, Wildcards: 0, Items: 1}, {Path: tree.Path{"b"}, Wildcards: 0, Items: 1}, {Path: tree.Path{"c"}, Wildcards: 0, Items: 2}}
 	if got := m.State().Quotas(); !reflect.DeepEqual(got, want) {
 		t.Errorf("the quotas are %v, want %v", got, want)
 	}

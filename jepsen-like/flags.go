@@ -38,20 +38,18 @@ type options struct {
 // its state and has less to get wrong.
 func defaults() options {
 	return options{
-		Config: harness.Config{
-			Time:      time.Minute,
-			Calm:      4 * time.Second,
-			Seed:      1 + rand.Uint64N(maxDrawnSeed),
-			Clients:   8,
-			Rate:      harness.DefaultRate,
-			General:   harness.DefaultGeneral,
-			Workloads: []string{workload.Every},
-			Nemeses:   []string{"kill", "kill", "kill", "pause"},
-			Period:    time.Second,
-		},
-		Nodes:   3,
-		Network: network.Auto,
-		Storage: "bolt",
+		Time:      time.Minute,
+		Calm:      4 * time.Second,
+		Seed:      1 + rand.Uint64N(maxDrawnSeed),
+		Clients:   8,
+		Rate:      harness.DefaultRate,
+		General:   harness.DefaultGeneral,
+		Workloads: []string{workload.Every},
+		Nemeses:   []string{"kill", "kill", "kill", "pause"},
+		Period:    time.Second,
+		Nodes:     3,
+		Network:   network.Auto,
+		Storage:   "bolt",
 	}
 }
 

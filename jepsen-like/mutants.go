@@ -138,7 +138,7 @@ func (h hunt) patches() ([]mutants.Patch, error) {
 // returns flag.ErrHelp.
 func parseHunt(args []string, out io.Writer) (hunt, error) {
 	h := hunt{
-		Hunt:    mutants.Hunt{Tries: 3, First: 1, Processes: runtime.NumCPU()},
+		Tries: 3, First: 1, Processes: runtime.NumCPU(),
 		Virtual: 20 * time.Second, Time: 15 * time.Second,
 	}
 	flags := newFlags("jepsen-like mutants", out)

@@ -38,7 +38,7 @@ func TestRealMutantsNameKnownWorkloadsAndFaults(t *testing.T) {
 		if !slices.Contains(workloads, patch.Workload) {
 			t.Errorf("%s: there is no workload %s", patch.File, patch.Workload)
 		}
-		for _, fault := range strings.Split(patch.Faults, ",") {
+		for fault := range strings.SplitSeq(patch.Faults, ",") {
 			if fault != mutants.Any && !slices.Contains(faults, fault) {
 				t.Errorf("%s: there is no fault %s", patch.File, fault)
 			}

@@ -114,10 +114,8 @@ every setting that no flag gives.
 // returns flag.ErrHelp.
 func parseSimulation(args []string, out io.Writer) (simulation, error) {
 	s := simulation{
-		Campaign: simulate.Campaign{
-			First: 1, Last: 100, Given: swarm.Run{Virtual: 10 * time.Minute}, Processes: runtime.NumCPU(),
-			Shrunk: 3, Most: 60,
-		},
+		First: 1, Last: 100, Given: swarm.Run{Virtual: 10 * time.Minute}, Processes: runtime.NumCPU(),
+		Shrunk: 3, Most: 60,
 		Limit: 10 * time.Minute,
 	}
 	flags := newFlags("jepsen-like simulate", out)

@@ -303,7 +303,7 @@ func decodedByJSON(v Value, dst any) error {
 func TestGeneratedTypesConvertAsInEncodingJSON(t *testing.T) {
 	decoded, refused, skipped := 0, 0, 0
 	for seed := range uint64(tier.Pick(400, 10_000)) {
-		g := &differentialGenerator{goGenerator: goGenerator{Rand: rand.New(rand.NewPCG(seed, 2))}}
+		g := &differentialGenerator{Rand: rand.New(rand.NewPCG(seed, 2))}
 		typ := g.record(3, false, new(bool))
 		in := reflect.New(typ)
 		g.populate(in.Elem())

@@ -117,8 +117,8 @@ func (g *goGenerator) fill(v reflect.Value) {
 	case kind == reflect.String:
 		v.SetString(rarely(g, drawOne(g, "", "a", "$ref", "null", "7", "<é😀\x00\">"), "\xff"))
 	case kind == reflect.Struct:
-		for i := range v.NumField() {
-			g.fill(v.Field(i))
+		for _, field := range v.Fields() {
+			g.fill(field)
 		}
 	case kind != reflect.Array && g.IntN(5) == 0: // stays nil
 	case kind == reflect.Pointer:

@@ -83,11 +83,11 @@ func (p *typePlan) unknownMembers(v reflect.Value, depth int) ([]member, error) 
 func mergedMembers(members, extra []member) []member {
 	i := len(members) - 1
 	members = append(members, extra...)
-	for j := len(extra) - 1; j >= 0; j-- {
-		for ; i >= 0 && CompareKeys(members[i].key, extra[j].key) > 0; i-- {
+	for j, e := range slices.Backward(extra) {
+		for ; i >= 0 && CompareKeys(members[i].key, e.key) > 0; i-- {
 			members[i+j+1] = members[i]
 		}
-		members[i+j+1] = extra[j]
+		members[i+j+1] = e
 	}
 	return members
 }

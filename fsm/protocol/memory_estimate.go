@@ -76,8 +76,7 @@ func EstimateCommand(command []byte) Estimate {
 }
 
 func estimateBody(body []byte) Estimate {
-	e := Estimator{Rest: body}
-	e.Cost = int64(len(body)) * ByteCost
+	e := Estimator{Rest: body, Cost: int64(len(body)) * ByteCost}
 	for n := e.count(); n > 0; n-- {
 		e.condition()
 	}

@@ -11,38 +11,39 @@ import (
 // body, such as "apply 2048-17: if exists users; set users.anna 41". Long values
 // are truncated, and a backup part is shown by its size only.
 func (c Command) String() string {
-	text := c.Kind.String()
+	var text strings.Builder
+	text.WriteString(c.Kind.String())
 	if c.Header.Session > 0 {
-		text += fmt.Sprintf(" %d", c.Header.Session)
+		fmt.Fprintf(&text, " %d", c.Header.Session)
 	}
 	if c.Header.Sequence > 0 {
-		text += fmt.Sprintf("-%d", c.Header.Sequence)
+		fmt.Fprintf(&text, "-%d", c.Header.Sequence)
 	}
 	switch c.Kind {
 	case KindApply:
-		text += ": " + c.Transaction.String()
+		text.WriteString(": " + c.Transaction.String())
 	case KindTick:
-		text += " " + milliseconds(int64(c.Elapsed))
+		text.WriteString(" " + milliseconds(int64(c.Elapsed)))
 	case KindRaise:
-		text += fmt.Sprintf(" to level %d", c.Raise)
+		fmt.Fprintf(&text, " to level %d", c.Raise)
 	case KindStage:
-		text += fmt.Sprintf(": part %d of restore %d, %d bytes", c.Part.Number, c.Part.Restore, len(c.Part.Bytes))
+		fmt.Fprintf(&text, ": part %d of restore %d, %d bytes", c.Part.Number, c.Part.Restore, len(c.Part.Bytes))
 	case KindRestore, KindRestoreAt, KindApplyStaged, KindPrepareRestore, KindRevert, KindPrepareRevert:
-		text += fmt.Sprintf(": %d parts of restore %d", c.Parts.Count, c.Parts.Restore)
+		fmt.Fprintf(&text, ": %d parts of restore %d", c.Parts.Count, c.Parts.Restore)
 		if len(c.Path) > 0 {
-			text += fmt.Sprintf(", for %v", c.Path)
+			fmt.Fprintf(&text, ", for %v", c.Path)
 		}
 		if c.Kind == KindRestoreAt || c.Kind == KindRevert {
-			text += fmt.Sprintf(", at revision %d or later", c.Point.Floor)
+			fmt.Fprintf(&text, ", at revision %d or later", c.Point.Floor)
 		}
 		if len(c.Conditions) > 0 {
-			text += "; " + c.Transaction.String()
+			text.WriteString("; " + c.Transaction.String())
 		}
 	}
 	for _, a := range c.Actions {
-		text += fmt.Sprintf("; action %q %q", a.Name, a.Arguments)
+		fmt.Fprintf(&text, "; action %q %q", a.Name, a.Arguments)
 	}
-	return text
+	return text.String()
 }
 
 // String returns the conditions and operations, separated by "; ".

@@ -94,8 +94,8 @@ func (f *freezer) detach(v reflect.Value, depth int) bool {
 	case reflect.String:
 		f.size += v.Len()
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if !f.detach(v.Field(i), depth) {
+		for _, field := range v.Fields() {
+			if !f.detach(field, depth) {
 				return false
 			}
 		}

@@ -25,7 +25,7 @@ func TestMutantsNameKnownWorkloadsAndFaults(t *testing.T) {
 		if !slices.Contains(m.Kinds, kind) || service && (kind != swarm.Service || !slices.Contains(m.Workloads, workload)) {
 			t.Errorf("%s: there is no workload %s", patch.File, patch.Workload)
 		}
-		for _, fault := range strings.Split(patch.Faults, ",") {
+		for fault := range strings.SplitSeq(patch.Faults, ",") {
 			if fault != mutants.Any && !slices.Contains(m.Faults[kind], fault) {
 				t.Errorf("%s: the kind %s has no fault %s", patch.File, kind, fault)
 			}

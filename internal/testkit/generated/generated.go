@@ -41,19 +41,21 @@ func Block(t testing.TB, page, name, want string) {
 
 // Table returns a Markdown table. It escapes the character "|" in cells.
 func Table(header []string, rows [][]string) string {
-	text := tableRow(header) + strings.Repeat("|---", len(header)) + "|\n"
+	var text strings.Builder
+	text.WriteString(tableRow(header) + strings.Repeat("|---", len(header)) + "|\n")
 	for _, row := range rows {
-		text += tableRow(row)
+		text.WriteString(tableRow(row))
 	}
-	return text
+	return text.String()
 }
 
 func tableRow(cells []string) string {
-	row := "|"
+	var row strings.Builder
+	row.WriteString("|")
 	for _, cell := range cells {
-		row += strings.TrimRight(" "+strings.ReplaceAll(cell, "|", `\|`), " ") + " |"
+		row.WriteString(strings.TrimRight(" "+strings.ReplaceAll(cell, "|", `\|`), " ") + " |")
 	}
-	return row + "\n"
+	return row.String() + "\n"
 }
 
 // check compares file with what generate makes of it.

@@ -44,8 +44,8 @@ func (d *Disk) commit(number int) {
 
 // commitDir makes a directory's changes, and all before them, durable.
 func (d *Disk) commitDir(root string) {
-	for i := len(d.mu.names.unsynced) - 1; i >= 0; i-- {
-		if slices.Contains(d.mu.names.unsynced[i].dirs, root) {
+	for i, v := range slices.Backward(d.mu.names.unsynced) {
+		if slices.Contains(v.dirs, root) {
 			d.commit(d.mu.names.synced + i + 1)
 			return
 		}

@@ -226,8 +226,8 @@ func (g *generator) fill(v reflect.Value) {
 		v.Set(reflect.New(v.Type().Elem()))
 		g.fill(v.Elem())
 	case reflect.Struct:
-		for i := range v.NumField() {
-			g.fill(v.Field(i))
+		for _, field := range v.Fields() {
+			g.fill(field)
 		}
 	case reflect.Slice:
 		n := 2 + g.IntN(3)

@@ -60,26 +60,27 @@ cluster reject each other's connections.`,
 // recoveryText describes what a recovery did, or would do in a dry run.
 func recoveryText(r cluster.Recovery) string {
 	f := r.Folder
-	text := fmt.Sprintf("member %s has %s at revision %d, as of log entry %d\n", f.ID, term.Count(f.Tree.Len(), "item"), f.Tree.Revision(), f.Applied)
+	var text strings.Builder
+	fmt.Fprintf(&text, "member %s has %s at revision %d, as of log entry %d\n", f.ID, term.Count(f.Tree.Len(), "item"), f.Tree.Revision(), f.Applied)
 	if f.Tree.Revision() == 0 {
-		text += "warning: this member never received a write, so the new cluster is empty; if the cluster had data, use another survivor or restore a backup\n"
+		text.WriteString("warning: this member never received a write, so the new cluster is empty; if the cluster had data, use another survivor or restore a backup\n")
 	}
 	for _, s := range f.Snapshots {
 		supersedes := func(other cluster.FolderSnapshot) bool { return other.Err == nil && other.Index >= s.Index }
 		if s.Err != nil && slices.ContainsFunc(f.Snapshots, supersedes) {
-			text += fmt.Sprintf("warning: snapshot %s is damaged, but a newer one supersedes it\n", s.Name)
+			fmt.Fprintf(&text, "warning: snapshot %s is damaged, but a newer one supersedes it\n", s.Name)
 		} else if s.Err != nil { // Recover refuses damage that loses state
-			text += fmt.Sprintf("warning: snapshot %s is damaged, but the state is complete\n", s.Name)
+			fmt.Fprintf(&text, "warning: snapshot %s is damaged, but the state is complete\n", s.Name)
 		}
 	}
 	if len(r.Answered) > 0 {
-		text += fmt.Sprintf("reachable, but not a quorum: %s; stop them\n", strings.Join(r.Answered, ", "))
+		fmt.Fprintf(&text, "reachable, but not a quorum: %s; stop them\n", strings.Join(r.Answered, ", "))
 	}
 	if len(r.Silent) > 0 { // empty when resuming an interrupted recovery
-		text += fmt.Sprintf("unreachable: %s; writes that only they stored are lost\n", strings.Join(r.Silent, ", "))
+		fmt.Fprintf(&text, "unreachable: %s; writes that only they stored are lost\n", strings.Join(r.Silent, ", "))
 	}
 	if r.Former == "" {
-		return text + "nothing was changed; run again without --dry-run to create a one-node cluster\n"
+		return text.String() + "nothing was changed; run again without --dry-run to create a one-node cluster\n"
 	}
-	return text + fmt.Sprintf("created a one-node cluster: start it with only this member in --peers; the old data directory is saved as %s\n", r.Former)
+	return text.String() + fmt.Sprintf("created a one-node cluster: start it with only this member in --peers; the old data directory is saved as %s\n", r.Former)
 }

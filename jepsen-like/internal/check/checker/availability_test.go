@@ -11,7 +11,7 @@ import (
 func TestAvailability(t *testing.T) {
 	event := func(second int, kind history.Kind, function history.Function) history.Event {
 		return history.Event{
-			Time: time.Duration(second) * time.Second, Kind: kind, Request: history.Request{Function: function},
+			Time: time.Duration(second) * time.Second, Kind: kind, Function: function,
 		}
 	}
 	invoked := func(second int) history.Event { return event(second, history.Invoke, history.Put) }

@@ -14,10 +14,10 @@ const theItem = "set/x"
 
 func acked(function history.Function, number int64, from, to int, revision uint64) history.Call {
 	return history.Call{
-		Kind:    history.OK,
-		Request: history.Request{Number: number, Function: function, Item: theItem},
-		Answer:  history.Answer{Revision: revision},
-		Invoked: from, Returned: to,
+		Kind:   history.OK,
+		Number: number, Function: function, Item: theItem,
+		Revision: revision,
+		Invoked:  from, Returned: to,
 	}
 }
 

@@ -72,8 +72,8 @@ func seen(item string, dump history.Dump) history.Call {
 	value, found := dump.Items[item]
 	return history.Call{
 		Kind:     history.OK,
-		Request:  history.Request{Function: history.Get, Node: dump.Node, Item: item},
-		Answer:   history.Answer{Revision: dump.Revision, Found: found, Value: value, Detail: "final read"},
+		Function: history.Get, Node: dump.Node, Item: item,
+		Revision: dump.Revision, Found: found, Value: value, Detail: "final read",
 		Invoked:  history.Never,
 		Returned: history.Never,
 	}

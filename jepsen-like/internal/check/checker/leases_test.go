@@ -29,8 +29,8 @@ func reported(calls ...history.Call) []history.Call {
 func call(kind history.Kind, function history.Function, sent time.Duration, revision uint64) history.Call {
 	return history.Call{
 		Kind: kind, Sent: sent, Answered: sent + 10*ms,
-		Request: history.Request{Function: function, Node: "a", Linearizable: function == history.Get},
-		Answer:  history.Answer{Revision: revision, Life: 1},
+		Function: function, Node: "a", Linearizable: function == history.Get,
+		Revision: revision, Life: 1,
 	}
 }
 
@@ -84,7 +84,7 @@ func TestLeases(t *testing.T) {
 	}
 	local := there(9*time.Second, 8)
 	local.Linearizable = false
-	settled := history.Event{Time: 15 * time.Second, Request: history.Request{Function: history.Settled}}
+	settled := history.Event{Time: 15 * time.Second, Function: history.Settled}
 	for _, test := range []struct {
 		name   string
 		calls  []history.Call

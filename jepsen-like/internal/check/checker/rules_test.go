@@ -145,18 +145,18 @@ func ExampleItems() {
 	calls := []history.Call{
 		{
 			Kind: history.OK, Invoked: 0, Returned: 1,
-			Request: history.Request{Number: 1, Function: history.Insert, Item: "users/anna"},
-			Answer:  history.Answer{Revision: 1},
+			Number: 1, Function: history.Insert, Item: "users/anna",
+			Revision: 1,
 		},
 		{
 			Kind: history.OK, Invoked: 2, Returned: 3,
-			Request: history.Request{Number: 2, Function: history.Remove, Item: "users/anna"},
-			Answer:  history.Answer{Revision: 2},
+			Number: 2, Function: history.Remove, Item: "users/anna",
+			Revision: 2,
 		},
 		{
 			Kind: history.OK, Invoked: 4, Returned: 5,
-			Request: history.Request{Number: 3, Function: history.Update, Item: "users/anna"},
-			Answer:  history.Answer{Revision: 3},
+			Number: 3, Function: history.Update, Item: "users/anna",
+			Revision: 3,
 		},
 	}
 	for _, finding := range checker.Items(calls, nil) {

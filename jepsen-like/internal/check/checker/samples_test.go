@@ -12,7 +12,7 @@ import (
 func look(node string, second int, change func(*history.Sample)) history.Event {
 	event := history.Event{Time: time.Duration(second) * time.Second, Kind: history.Info, Process: history.Onlooker}
 	event.Function, event.Node = history.Looked, node
-	event.Sample = history.Sample{TreeRevision: 9, Digest: "d", Usage: history.Usage{Start: 1, Memory: 20 << 20, Files: 20, Threads: 9}}
+	event.Sample = history.Sample{TreeRevision: 9, Digest: "d", Start: 1, Memory: 20 << 20, Files: 20, Threads: 9}
 	if change != nil {
 		change(&event.Sample)
 	}

@@ -39,14 +39,14 @@ func (s *stream) add(event history.Event) *stream {
 }
 
 func (s *stream) open(since uint64) *stream {
-	return s.add(history.Event{Request: history.Request{Function: history.Opened, AtLeast: since}})
+	return s.add(history.Event{Function: history.Opened, AtLeast: since})
 }
 
 func (s *stream) tell(revision uint64, result string) *stream {
 	return s.add(history.Event{
-		Request: history.Request{Function: history.Told},
-		Answer:  history.Answer{Revision: revision},
-		Telling: history.Telling{Result: result},
+		Function: history.Told,
+		Revision: revision,
+		Result:   result,
 	})
 }
 
@@ -132,7 +132,7 @@ func TestWatches(t *testing.T) {
 		}
 	})
 	t.Run("a stream that does not catch up", func(t *testing.T) {
-		settled := history.Event{Request: history.Request{Function: history.Settled}}
+		settled := history.Event{Function: history.Settled}
 		none := map[string]checker.Watch{"every": watched()["every"]}
 		expect(t, checker.Watches("watched", []history.Event{settled}, nil, none), "watches", 1)
 		expect(t, checker.Watches("watched", append(every().open(0).tell(9, items(4, 3)).synced().ask(9, items(4, 3)).events, settled), nil, none), "watches", 0)

@@ -2,6 +2,7 @@ package cycles
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -50,9 +51,7 @@ func (s *serial) transaction(now int64) (Transaction, bool) {
 	s.calls[process] = tx.Return
 	applied := tx.Outcome == OK || tx.Outcome == Unknown && s.random.IntN(2) == 0
 	before := map[string][]int{}
-	for key, list := range s.lists {
-		before[key] = list
-	}
+	maps.Copy(before, s.lists)
 	for range 1 + s.random.IntN(5) {
 		tx.Ops = append(tx.Ops, s.op())
 	}

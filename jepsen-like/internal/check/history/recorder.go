@@ -53,30 +53,30 @@ func (r *Recorder) Complete(process int, request Request, kind Kind, answer Answ
 
 // Fault records an action of the nemesis on a node. detail is optional.
 func (r *Recorder) Fault(function Function, node, detail string) {
-	r.add(Event{Kind: Info, Process: Nemesis, Request: Request{Function: function, Node: node}, Answer: Answer{Detail: detail}})
+	r.add(Event{Kind: Info, Process: Nemesis, Function: function, Node: node, Detail: detail})
 }
 
 // Look records a status sample of a node.
 func (r *Recorder) Look(node string, sample Sample) {
-	r.observe(Event{Request: Request{Function: Looked, Node: node}, Sample: sample})
+	r.observe(Event{Function: Looked, Node: node, Sample: sample})
 }
 
 // Settle records that the cluster has recovered from all faults.
-func (r *Recorder) Settle() { r.observe(Event{Request: Request{Function: Settled}}) }
+func (r *Recorder) Settle() { r.observe(Event{Function: Settled}) }
 
 // Open records that a stream is about to be opened on a node, resuming from the revision since.
 func (r *Recorder) Open(node, stream string, since uint64) {
-	r.observe(Event{Request: Request{Function: Opened, Node: node, AtLeast: since}, Telling: Telling{Stream: stream}})
+	r.observe(Event{Function: Opened, Node: node, AtLeast: since, Stream: stream})
 }
 
 // Tell records a watch event, or the result of the watch's final query.
 func (r *Recorder) Tell(function Function, node string, revision uint64, telling Telling) {
-	r.observe(Event{Request: Request{Function: function, Node: node}, Answer: Answer{Revision: revision}, Telling: telling})
+	r.observe(Event{Function: function, Node: node, Revision: revision, Telling: telling})
 }
 
 // Step records a step of an episode of the general workload.
 func (r *Recorder) Step(node, episode string, exchange json.RawMessage) {
-	r.observe(Event{Request: Request{Function: Stepped, Node: node, Item: episode}, Exchange: exchange})
+	r.observe(Event{Function: Stepped, Node: node, Item: episode, Exchange: exchange})
 }
 
 func (r *Recorder) observe(event Event) {

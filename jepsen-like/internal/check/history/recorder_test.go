@@ -116,7 +116,7 @@ func TestObserverEventsAreNotCalls(t *testing.T) {
 	var file bytes.Buffer
 	recorder := history.NewRecorder(&file)
 	request := recorder.Invoke(0, history.Request{Function: history.Get})
-	recorder.Look("a", history.Sample{Role: "leader", Term: 3, TreeRevision: 9, Digest: "d", Usage: history.Usage{Start: 2, Memory: 5, Files: 6, Threads: 7}})
+	recorder.Look("a", history.Sample{Role: "leader", Term: 3, TreeRevision: 9, Digest: "d", Start: 2, Memory: 5, Files: 6, Threads: 7})
 	recorder.Open("a", "s", 8)
 	recorder.Tell(history.Told, "a", 9, history.Telling{Stream: "s", Result: "{}", Synced: true, Reset: true})
 	if _, settled := history.SettledAt(recorder.Events()); settled {

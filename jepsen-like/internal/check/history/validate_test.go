@@ -10,12 +10,12 @@ import (
 )
 
 func TestValidate(t *testing.T) {
-	invoke := history.Event{Kind: history.Invoke, Request: history.Request{Number: 1}}
-	end := history.Event{Kind: history.OK, Request: history.Request{Number: 1}}
+	invoke := history.Event{Kind: history.Invoke, Number: 1}
+	end := history.Event{Kind: history.OK, Number: 1}
 	fault := history.Event{Kind: history.Info, Process: history.Nemesis}
 	transaction := func(element string) history.Event {
 		appends := []history.Clause{{Function: history.Append, Item: "lists/k", Value: json.RawMessage(element)}}
-		return history.Event{Kind: history.Invoke, Request: history.Request{Number: 1, Function: history.Transact, Then: appends}}
+		return history.Event{Kind: history.Invoke, Number: 1, Function: history.Transact, Then: appends}
 	}
 	results := func(count int) history.Event {
 		with := end
@@ -32,7 +32,7 @@ func TestValidate(t *testing.T) {
 		{"an operation that does not end", []history.Event{invoke}, ""},
 		{"a completion without an invocation", []history.Event{end}, "event 0 completes operation 1"},
 		{"a transaction with its results", []history.Event{transaction("7"), results(1)}, ""},
-		{"a transaction that was rejected", []history.Event{transaction("7"), {Kind: history.Fail, Request: history.Request{Number: 1}}}, ""},
+		{"a transaction that was rejected", []history.Event{transaction("7"), {Kind: history.Fail, Number: 1}}, ""},
 		{"a transaction without a result", []history.Event{transaction("7"), end}, "event 1 has 0 results for 1 operations"},
 		{"a transaction with a result too many", []history.Event{transaction("7"), results(2)}, "event 1 has 2 results for 1 operations"},
 		{"an append of nothing", []history.Event{transaction("")}, `event 0 appends ""`},

@@ -230,7 +230,7 @@ type FailedFlushes struct {
 
 // NewFailedFlushes returns a new FailedFlushes.
 func NewFailedFlushes(disks Disks) *FailedFlushes {
-	return &FailedFlushes{PowerCut: PowerCut{diskFault: onDisks(FailedFlushesName, disks)}}
+	return &FailedFlushes{diskFault: onDisks(FailedFlushesName, disks)}
 }
 
 // Available returns nil if fsync can fail and power can be cut.

@@ -160,7 +160,7 @@ func TestFlappingReportsLinkErrors(t *testing.T) {
 
 func TestPartsRecognizesOnlyPartitions(t *testing.T) {
 	parts := func(name string) bool {
-		return nemesis.Parts(history.Event{Request: history.Request{Function: history.Function(name)}})
+		return nemesis.Parts(history.Event{Function: history.Function(name)})
 	}
 	known := 0
 	for _, fault := range slices.Concat(ofAll(newMachines()), nemesis.OfNetwork(newWiring(5))) {

@@ -36,7 +36,7 @@ const correct = `
 func check(steps string) Report {
 	var events []history.Event
 	for line := range strings.Lines(strings.TrimSpace(strings.ReplaceAll(steps, ":D", `:["general","e","d"`))) {
-		events = append(events, history.Event{Index: len(events), Request: history.Request{Function: history.Stepped, Item: "e"}, Exchange: []byte(line)})
+		events = append(events, history.Event{Index: len(events), Function: history.Stepped, Item: "e", Exchange: []byte(line)})
 	}
 	return Check(events)
 }

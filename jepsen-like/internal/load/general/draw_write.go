@@ -23,7 +23,7 @@ func clause(kind string, path oracle.Path, v any) oracle.Clause {
 }
 
 func unconditional(operations ...oracle.Clause) Write {
-	return Write{Transaction: oracle.Transaction{Then: operations}}
+	return Write{Then: operations}
 }
 
 // writes draws one write, or a burst. known is the newest revision that the episode

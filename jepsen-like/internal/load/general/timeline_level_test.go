@@ -16,7 +16,7 @@ func TestWriteWhoseRulesAreUnknownIsIndeterminate(t *testing.T) {
 		at := func(key string) oracle.Path { return append(slices.Clone(model.root), key) }
 		onLeave := oracle.Clause{Kind: "on-leave", Path: at("a"), Leave: []oracle.Clause{{Kind: "remove", Path: at("missing")}, clause("set", at("left"), true)}}
 		for i, clauses := range [][]oracle.Clause{{clause("set", at("a"), true), onLeave}, {{Kind: "remove", Path: at("a")}}} {
-			w := Write{Transaction: oracle.Transaction{Then: clauses}}
+			w := Write{Then: clauses}
 			w.Level, w.Reply = level, Reply{Status: http.StatusOK, Body: oracle.Value{V: map[string]any{
 				"revision": int64(i + 1), "else": false, "results": make([]any, len(clauses)),
 			}}}

@@ -104,8 +104,8 @@ func TestRequestsNameWorkloadAndNode(t *testing.T) {
 func whole(item, json string) history.Call {
 	return history.Call{
 		Kind: history.OK, Invoked: 2, Returned: 3,
-		Request: history.Request{Number: 2, Function: history.Get, Item: item, Linearizable: true},
-		Answer:  history.Answer{Revision: 1, Found: true, Whole: []byte(json)},
+		Number: 2, Function: history.Get, Item: item, Linearizable: true,
+		Revision: 1, Found: true, Whole: []byte(json),
 	}
 }
 
@@ -113,8 +113,8 @@ func TestEveryWorkloadDetectsViolation(t *testing.T) {
 	// An acknowledged insert that no node holds at the end.
 	lost := history.Call{
 		Kind: history.OK, Invoked: 0, Returned: 1,
-		Request: history.Request{Number: 1, Function: history.Insert, Item: "set/x"},
-		Answer:  history.Answer{Revision: 1},
+		Number: 1, Function: history.Insert, Item: "set/x",
+		Revision: 1,
 	}
 	uncounted := lost
 	uncounted.Item, uncounted.Function = "counters/c1", history.Transact

@@ -32,11 +32,12 @@ func (h *Harness) reportEachSecond(ctx context.Context) {
 
 // String formats the counts and faults in one line.
 func (t tally) String() string {
-	line := fmt.Sprintf("+%d, rejected %d, unknown %d, reads %d", t.acknowledged, t.rejected, t.unknown, t.reads)
+	var line strings.Builder
+	fmt.Fprintf(&line, "+%d, rejected %d, unknown %d, reads %d", t.acknowledged, t.rejected, t.unknown, t.reads)
 	for _, fault := range t.faults {
-		line += strings.TrimRight(fmt.Sprintf(", %s %s %s", fault.Function, fault.Node, fault.Detail), " ")
+		line.WriteString(strings.TrimRight(fmt.Sprintf(", %s %s %s", fault.Function, fault.Node, fault.Detail), " "))
 	}
-	return line
+	return line.String()
 }
 
 // summarize prints the statistics of the run.

@@ -16,9 +16,9 @@ import (
 // writesOf returns count writes of a workload with the same outcome.
 func writesOf(workload string, kind history.Kind, code string, count int) []history.Call {
 	call := history.Call{
-		Kind:    kind,
-		Request: history.Request{Workload: workload, Function: history.Insert},
-		Answer:  history.Answer{Code: code},
+		Kind:     kind,
+		Workload: workload, Function: history.Insert,
+		Code: code,
 	}
 	return slices.Repeat([]history.Call{call}, count)
 }
@@ -41,7 +41,7 @@ func enough() []history.Call {
 
 // reads returns reads of a workload, some served and some not.
 func reads(served, failed int) []history.Call {
-	read := history.Call{Kind: history.OK, Request: history.Request{Workload: "registers", Function: history.Get}}
+	read := history.Call{Kind: history.OK, Workload: "registers", Function: history.Get}
 	unserved := read
 	unserved.Kind = history.Fail
 	return append(slices.Repeat([]history.Call{read}, served), slices.Repeat([]history.Call{unserved}, failed)...)

@@ -153,7 +153,7 @@ func TestUnusualHistoriesHaveReports(t *testing.T) {
 	strange.call(1, 2, history.Request{Function: "acquire", Workload: "locks"}, history.OK, history.Answer{})
 	strange.fault(3, "freeze disk", "", "")
 	unfinished := new(historyBuilder)
-	unfinished.add(1, history.Event{Kind: history.Invoke, Request: history.Request{Number: 1, Function: history.Put}})
+	unfinished.add(1, history.Event{Kind: history.Invoke, Number: 1, Function: history.Put})
 	for _, test := range []struct {
 		name string
 		s    *historyBuilder

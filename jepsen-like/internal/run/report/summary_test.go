@@ -36,7 +36,7 @@ func (s *historyBuilder) call(from, to time.Duration, request history.Request, k
 func (s *historyBuilder) fault(at time.Duration, function history.Function, node, detail string) {
 	s.add(at, history.Event{
 		Kind: history.Info, Process: history.Nemesis,
-		Request: history.Request{Function: function, Node: node}, Answer: history.Answer{Detail: detail},
+		Function: function, Node: node, Detail: detail,
 	})
 }
 

@@ -18,7 +18,7 @@ var large = swarm.Run{
 
 // failing returns an attempt that violated the rule.
 func failing(run swarm.Run, rule string) Attempt {
-	return Attempt{Result: swarm.Result{Run: run, Outcome: swarm.Violation, Rules: []string{rule}}}
+	return Attempt{Run: run, Outcome: swarm.Violation, Rules: []string{rule}}
 }
 
 // shrinker returns a shrinker whose runs fail if the condition holds.
@@ -27,7 +27,7 @@ func shrinker(fails func(swarm.Run) bool) Shrinker {
 		if fails(run) {
 			return failing(run, "items"), nil
 		}
-		return Attempt{Result: swarm.Result{Run: run, Outcome: swarm.Pass}}, nil
+		return Attempt{Run: run, Outcome: swarm.Pass}, nil
 	}}
 }
 
@@ -50,10 +50,10 @@ func TestShrinkRemovesUnneededParts(t *testing.T) {
 func TestShrinkKeepsFailure(t *testing.T) {
 	other := func(_ context.Context, run swarm.Run) (Attempt, error) { return failing(run, "agreement"), nil }
 	crash := func(_ context.Context, run swarm.Run) (Attempt, error) {
-		return Attempt{Result: swarm.Result{Run: run, Outcome: swarm.Crash, Rules: []string{"items"}}}, nil
+		return Attempt{Run: run, Outcome: swarm.Crash, Rules: []string{"items"}}, nil
 	}
 	void := func(_ context.Context, run swarm.Run) (Attempt, error) {
-		return Attempt{Result: swarm.Result{Run: run, Outcome: swarm.Void}}, nil
+		return Attempt{Run: run, Outcome: swarm.Void}, nil
 	}
 	for name, again := range map[string]func(context.Context, swarm.Run) (Attempt, error){"another rule": other, "a crash": crash, "void": void} {
 		t.Run(name, func(t *testing.T) {

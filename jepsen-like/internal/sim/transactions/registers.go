@@ -115,7 +115,7 @@ func (r *Registers) giveBack(slot int, name string, unknown bool) {
 
 // read records a linearizable read, unless it fails.
 func (r *Registers) read(ctx context.Context, c *world.Client, n world.Node, name string) bool {
-	call := history.Call{Request: history.Request{Function: history.Get, Item: name, Linearizable: true}, Kind: history.OK, Invoked: int(c.Now())}
+	call := history.Call{Function: history.Get, Item: name, Linearizable: true, Kind: history.OK, Invoked: int(c.Now())}
 	state, err := n.Read(ctx)
 	if err != nil {
 		if !world.Expected(err) {

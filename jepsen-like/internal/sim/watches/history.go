@@ -70,7 +70,7 @@ type listing struct {
 func NewHistory(absence uint64) *History {
 	p := &History{Workload: New(), absence: absence}
 	for query := range watchedQueries {
-		a := &absentee{stream: stream{query: query, delivery: []delivery{every, strict}[query%2]}}
+		a := &absentee{query: query, delivery: []delivery{every, strict}[query%2]}
 		p.absentees, p.streams = append(p.absentees, a), append(p.streams, &a.stream)
 	}
 	p.moves = &stream{query: len(watchedQueries), delivery: every}

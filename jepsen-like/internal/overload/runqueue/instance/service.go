@@ -114,9 +114,9 @@ func (s *service) record(event history.Event) {
 
 func (s *service) sample() {
 	status := s.node.Status()
-	event := history.Event{Kind: history.Info, Process: history.Onlooker}
-	event.Function = history.Looked
-	event.Sample = history.Sample{Role: fmt.Sprint(status.Role), Term: status.Term, TreeRevision: status.Revision, Digest: fmt.Sprint(status.Digest)}
+	event := history.Event{Kind: history.Info, Process: history.Onlooker,
+		Function: history.Looked,
+		Sample:   history.Sample{Role: fmt.Sprint(status.Role), Term: status.Term, TreeRevision: status.Revision, Digest: fmt.Sprint(status.Digest)}}
 	if !status.Ready {
 		event.Code, event.Detail = protocol.NotReady, fmt.Sprint(status.NotReady)
 	}

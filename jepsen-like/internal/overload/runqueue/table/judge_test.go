@@ -130,10 +130,9 @@ func TestRowIsJudged(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := script{observation: observation{
+			s := script{
 				from: time.Second, to: 21 * time.Second, outageFrom: time.Second, queue: 3 * time.Second,
-				survivors: []string{"a"}, resuming: []string{"a"}, finals: make([]protocol.Reply, 1),
-			}}
+				survivors: []string{"a"}, resuming: []string{"a"}, finals: make([]protocol.Reply, 1)}
 			s.look(0, 2, protocol.NotReady)
 			s.writes(test.took, test.skipped)
 			if test.change != nil {
@@ -160,9 +159,8 @@ func TestRowWhoseQueueStayedShortIsInconclusive(t *testing.T) {
 		{"semaphore-5000", ms, 0},
 		{"leader-stalls", 0, 0},
 	} {
-		s := script{observation: observation{
-			from: time.Second, to: 21 * time.Second, queue: test.queue, survivors: []string{"a"}, finals: make([]protocol.Reply, 1),
-		}}
+		s := script{
+			from: time.Second, to: 21 * time.Second, queue: test.queue, survivors: []string{"a"}, finals: make([]protocol.Reply, 1)}
 		s.writes(ms, 0)
 		result := s.judge(Rows()[slices.Index(Names(), test.row)])
 		if len(result.Undecided) != test.undecided || len(result.Violations) > 0 {
@@ -172,9 +170,8 @@ func TestRowWhoseQueueStayedShortIsInconclusive(t *testing.T) {
 }
 
 func TestRowInWhichAdmitRefusedNothingIsInconclusive(t *testing.T) {
-	s := script{observation: observation{
-		from: time.Second, to: 21 * time.Second, survivors: []string{"a"}, finals: make([]protocol.Reply, 1), responses: []responses{{served: 4000}},
-	}}
+	s := script{
+		from: time.Second, to: 21 * time.Second, survivors: []string{"a"}, finals: make([]protocol.Reply, 1), responses: []responses{{served: 4000}}}
 	s.writes(ms, 0)
 	result := s.judge(Rows()[slices.Index(Names(), "admit-10ms")])
 	if len(result.Undecided) != 1 || len(result.Violations) > 0 {
