@@ -130,8 +130,8 @@ func (d *Draft) nearQuota(operations []protocol.Operation) bool {
 
 // exceededLimit reports whether usage plus growth exceeds any limit.
 func exceededLimit(q Quota, usage Usage, growth uint64) bool {
-	now := usage.Fields()
-	for i, limit := range Usage(q).Fields() {
+	now := protocol.Measures(usage)
+	for i, limit := range protocol.Measures(Usage(q)) {
 		if limit > 0 && now[i]+growth > limit {
 			return true
 		}
@@ -172,8 +172,8 @@ func (d *Draft) unexcused(quota protocol.PathQuota, item tree.Item, before tree.
 // violatedQuota returns an error for the first measure in which usage exceeds both q and the previous
 // usage, or nil.
 func violatedQuota(q protocol.PathQuota, usage, previous Usage) *QuotaError {
-	now, then := usage.Fields(), previous.Fields()
-	for i, limit := range Usage(q.Quota).Fields() {
+	now, then := protocol.Measures(usage), protocol.Measures(previous)
+	for i, limit := range protocol.Measures(Usage(q.Quota)) {
 		if limit > 0 && now[i] > limit && now[i] > then[i] {
 			return &QuotaError{Path: q.Path, What: protocol.QuotaFields[i], Would: now[i], Limit: limit}
 		}

@@ -33,17 +33,17 @@ func (d *Draft) coordinationExcuse(t protocol.Transaction) excuse {
 	return func(quota protocol.PathQuota, previous, now Usage) bool {
 		base, recorded := d.quotaBase(quota)
 		updated := base
-		for i, limit := range Usage(quota.Quota).Fields() {
+		for i, limit := range protocol.Measures(Usage(quota.Quota)) {
 			if limit == 0 {
 				continue
 			}
-			room, was := quotaRoom.Fields()[i]+limit/16, previous.Fields()[i]
+			room, was := protocol.Measures(quotaRoom)[i]+limit/16, protocol.Measures(previous)[i]
 			// The base moves in steps, so that most writes leave the settings alone.
 			if least := max(limit, was); !recorded || least+room/16 < base[i] {
 				updated[i] = least
 			}
-			usage := now.Fields()[i]
-			crowded := entries.Fields()[i] >= room/2 || d.level >= protocol.DeclareLevel && usage > max(limit, was)+room/2
+			usage := protocol.Measures(now)[i]
+			crowded := protocol.Measures(entries)[i] >= room/2 || d.level >= protocol.DeclareLevel && usage > max(limit, was)+room/2
 			if (usage > max(limit, was) || d.addsSpare()) && (usage > updated[i]+room*uint64(c.Quarters)/4 || crowded) {
 				return false
 			}
@@ -70,8 +70,8 @@ func (d *Draft) onLeaveExcuse(quota protocol.PathQuota, previous, now Usage) boo
 	}
 	base, recorded := d.quotaBase(quota)
 	if recorded {
-		for i, usage := range now.Fields() {
-			if was := previous.Fields()[i]; usage > was && base[i] > 0 {
+		for i, usage := range protocol.Measures(now) {
+			if was := protocol.Measures(previous)[i]; usage > was && base[i] > 0 {
 				base[i] = max(base[i], min(usage, base[i]+usage-was))
 			}
 		}
@@ -102,7 +102,7 @@ func (d *Draft) quotaBase(quota protocol.PathQuota) (base [3]uint64, recorded bo
 }
 
 func (d *Draft) setQuotaBase(quota protocol.PathQuota, base [3]uint64) {
-	key, fields := matchBaseKey(quota), Quota{Items: base[0], Bytes: base[1], Children: base[2]}.LimitValues()
+	key, fields := matchBaseKey(quota), protocol.LimitValues(Quota{Items: base[0], Bytes: base[1], Children: base[2]})
 	if quota.Wildcards != 0 {
 		fields[quotaPath] = tree.BytesValue(tree.Internals.AppendPath(nil, quota.Path))
 		// One change can record many bases, so each pays for checking two others. The keys are hashes.

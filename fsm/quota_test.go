@@ -54,9 +54,9 @@ func TestGrowthPerByteIsAnUpperBound(t *testing.T) {
 
 // grownBy applies an entry and returns the tree's growth per byte of the entry.
 func grownBy(m *Machine, log *raft.Log) float64 {
-	before, peak := UsageOf(m.State().Tree.Root()).Fields(), 0.0
+	before, peak := protocol.Measures(UsageOf(m.State().Tree.Root())), 0.0
 	m.Apply(log)
-	for i, now := range UsageOf(m.State().Tree.Root()).Fields() {
+	for i, now := range protocol.Measures(UsageOf(m.State().Tree.Root())) {
 		peak = max(peak, (float64(now)-float64(before[i]))/float64(len(log.Data)))
 	}
 	return peak
@@ -81,8 +81,8 @@ func TestQuotasHoldForAnyWrites(t *testing.T) {
 			for _, quota := range after.Quotas() {
 				then, _ := before.Tree.Get(quota.Path)
 				now, _ := after.Tree.Get(quota.Path)
-				had, has := UsageOf(then).Fields(), UsageOf(now).Fields()
-				for i, limit := range Usage(quota.Quota).Fields() {
+				had, has := protocol.Measures(UsageOf(then)), protocol.Measures(UsageOf(now))
+				for i, limit := range protocol.Measures(Usage(quota.Quota)) {
 					if limit > 0 && has[i] > limit && has[i] > had[i] && !hasAutoRemoval(after.Changes) {
 						t.Errorf("seed %d, entry %d: %v has %d %s, and had %d", seed, log.Index, quota.Path, has[i], protocol.QuotaFields[i], had[i])
 					}

@@ -70,7 +70,7 @@ func buildRevert(base *tree.Tree, path tree.Path, in revertInputs, source io.Rea
 			built.lifetimes = append(built.lifetimes, o)
 			return nil
 		}
-		if err := in.limits.Check(o, Settings{}); err != nil {
+		if err := protocol.CheckSettings(in.limits, o, Settings{}); err != nil {
 			return err
 		}
 		_, err := d.operate(o)

@@ -16,7 +16,7 @@ func (d *Draft) operateWithinLimits(operations []protocol.Operation, i int, run 
 		if d.staged {
 			used = Settings{}
 		}
-		if err := limits.Check(operations[i], used); err != nil {
+		if err := protocol.CheckSettings(limits, operations[i], used); err != nil {
 			return tree.Value{}, err
 		}
 	}

@@ -160,6 +160,7 @@ func EncodeAction(kind Kind, author string, a Action) []byte {
 	return AppendAuthoredCommand(nil, kind, Header{}, author, AppendAction(nil, a))
 }
 
+// AppendAction appends the encoding of a to dst.
 func AppendAction(dst []byte, a Action) []byte {
 	dst = AppendAuditText(binary.AppendUvarint(dst, a.ID), a.Name)
 	dst = binary.AppendUvarint(dst, uint64(len(a.Arguments)))
@@ -169,6 +170,7 @@ func AppendAction(dst []byte, a Action) []byte {
 	return dst
 }
 
+// AppendAuditText appends the length of text, and text, to dst.
 func AppendAuditText(dst []byte, text string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
 }
@@ -183,6 +185,7 @@ func (d *Decoder) AuditText(limit int) string {
 	return string(text)
 }
 
+// Action reads what [AppendAction] has written.
 func (d *Decoder) Action() Action {
 	before := len(d.Rest)
 	a := Action{ID: d.Uvarint(), Name: d.AuditText(maxNameBytes), Arguments: map[string]string{}}

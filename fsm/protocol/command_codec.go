@@ -47,6 +47,7 @@ const maxCostPerByte = ByteCost + (OperationCost+ItemCost+ParentCost)/2
 // reallocations.
 const usualBodyBytes = 192
 
+// AppendBody is like [EncodeBodyInto], but checks nothing.
 func AppendBody(dst []byte, t Transaction) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(t.Conditions)))
 	for _, condition := range t.Conditions {
@@ -84,6 +85,7 @@ func appendCondition(dst []byte, c Condition) []byte {
 // sparesPrefix and Operation.Spares, and keepsPrefix and Operation.Keeps. No operation has two of them.
 const protectedPrefix, sparesPrefix, keepsPrefix = 128, 129, 130
 
+// AppendOperations appends the number of operations and their encodings to dst.
 func AppendOperations(dst []byte, operations []Operation) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(operations)))
 	for _, o := range operations {
@@ -272,6 +274,7 @@ func decodeCondition(d *Decoder) Condition {
 	return c
 }
 
+// DecodeOperation reads one operation, with its on-leave operations.
 func DecodeOperation(d *Decoder) (o Operation) {
 	d.flatOperation(&o)
 	switch o.Kind {

@@ -75,6 +75,7 @@ var conditionKinds = [...]struct {
 	CondSearched:         {name: "searched", revision: "at", level: SearchLevel},
 }
 
+// Known reports whether this release has the kind.
 func (k ConditionKind) Known() bool { return k > 0 && int(k) < len(conditionKinds) }
 
 // String returns the kind's name, such as "unmodified".

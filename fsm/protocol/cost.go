@@ -31,4 +31,5 @@ const (
 // costLimit names MaxCost in a LimitError.
 const costLimit = "cost"
 
+// CostError returns the error of a command whose cost exceeds [MaxCost].
 func CostError(cost int64) error { return &LimitError{costLimit, cost, MaxCost} }

@@ -123,7 +123,8 @@ func validKind(kind string) bool {
 	return kind != "" && len(kind) <= MaxKindBytes
 }
 
-func (d Declaration) ConflictWith(other Declaration) error {
+// DeclarationConflict returns the error for d if the recipe of other is in its way.
+func DeclarationConflict(d, other Declaration) error {
 	if len(other.Path) == len(d.Path) {
 		return fmt.Errorf("%w: the path is declared as kind %q, so it cannot be used for kind %q; choose another path", ErrWrongKind, other.Kind, d.Kind)
 	}
@@ -131,11 +132,12 @@ func (d Declaration) ConflictWith(other Declaration) error {
 		ErrWrongKind, truncated(other.Path.String()), other.Kind, d.Kind)
 }
 
-func (d Declaration) ConflictWithData(path tree.Path, item tree.Item) error {
+// DataConflict returns the error for d if item, which is data at path, is in its way.
+func DataConflict(d Declaration, path tree.Path, item tree.Item) error {
 	return fmt.Errorf("%w: %s holds other data (%v), so it cannot be used for kind %q; choose another path, or remove the data",
 		ErrWrongKind, truncated(path.String()), item.Kind(), d.Kind)
 }
 
 // Occupied returns the error for a declaration whose path holds item, which is not the recipe's. The
 // error wraps [ErrWrongKind].
-func (d Declaration) Occupied(item tree.Item) error { return d.ConflictWithData(d.Path, item) }
+func (d Declaration) Occupied(item tree.Item) error { return DataConflict(d, d.Path, item) }

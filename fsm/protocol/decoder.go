@@ -26,6 +26,7 @@ var (
 	errQuery  = fmt.Errorf("%w: query is not in canonical form", tree.ErrCorrupt)
 )
 
+// Fail records err, unless d has failed already.
 func (d *Decoder) Fail(err error) {
 	if d.Err == nil {
 		d.Err = err
@@ -71,6 +72,7 @@ func (d *Decoder) uint32() uint32 {
 	return uint32(v)
 }
 
+// Flag reads a byte that must be 0 or 1.
 func (d *Decoder) Flag() bool {
 	b := d.byte()
 	if b > 1 {
@@ -79,7 +81,7 @@ func (d *Decoder) Flag() bool {
 	return b == 1
 }
 
-// FlagByte encodes a boolean as decoder.flag reads it.
+// FlagByte encodes a boolean as [Decoder.Flag] reads it.
 func FlagByte(flag bool) byte {
 	if flag {
 		return 1

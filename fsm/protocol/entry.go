@@ -27,6 +27,7 @@ const (
 	EntryHeaderBytes = 1 + 4
 )
 
+// Castagnoli is the table of every checksum in entries, snapshots and backups.
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // EncodeEntry returns a checksummed log entry that contains the encoded commands.

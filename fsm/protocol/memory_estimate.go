@@ -43,6 +43,7 @@ type Estimate struct {
 	growth Growth
 }
 
+// EstimateCommand measures an encoded command without decoding it.
 func EstimateCommand(command []byte) Estimate {
 	e := Estimator{Rest: command}
 	kind := Kind(e.byte())

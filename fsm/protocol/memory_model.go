@@ -31,10 +31,12 @@ type DeferredMemory struct {
 	Narrow, Wide int64
 }
 
+// Add adds other to d.
 func (d *DeferredMemory) Add(other DeferredMemory) {
 	d.Narrow, d.Wide = d.Narrow+other.Narrow, d.Wide+other.Wide
 }
 
+// Subtract takes other away from d.
 func (d *DeferredMemory) Subtract(other DeferredMemory) {
 	d.Narrow, d.Wide = d.Narrow-other.Narrow, d.Wide-other.Wide
 }

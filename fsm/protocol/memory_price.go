@@ -107,6 +107,7 @@ type PathSize struct {
 	Bytes int
 }
 
+// SizeOfPath measures a path.
 func SizeOfPath(path tree.Path) PathSize {
 	size := PathSize{keys: int64(len(path))}
 	for _, key := range path {

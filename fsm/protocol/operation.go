@@ -142,6 +142,7 @@ var operationKinds = [...]struct {
 	OpDeclare: {name: "declare", value: true, level: DeclareLevel},
 }
 
+// Known reports whether this release has the kind.
 func (k OperationKind) Known() bool { return k > 0 && int(k) < len(operationKinds) }
 
 // String returns the kind's name, such as "update".
@@ -355,6 +356,7 @@ func (o *Operation) ValuePath() tree.Path {
 	return o.Path
 }
 
+// IsNumber reports whether kind is that of an integer or a float.
 func IsNumber(kind tree.Kind) bool { return kind == tree.Int || kind == tree.Float }
 
 // CreatedKey returns the key of the nth child that a revision creates. Fixed-width

@@ -54,14 +54,15 @@ type PathQuota struct {
 // QuotaFields names the limits of a quota, in its encoded value and in errors.
 var QuotaFields = [...]string{"items", "bytes", "children"}
 
-func (u Usage) Fields() [3]uint64 { return [...]uint64{u.Items, u.Bytes, u.Children} }
+// Measures returns the measures of u in the order of [QuotaFields].
+func Measures(u Usage) [3]uint64 { return [...]uint64{u.Items, u.Bytes, u.Children} }
 
 // Share returns the largest fraction of any limit that usage consumes, where 1
 // means that the limit is reached. It returns 0 if q has no limits.
 func (q Quota) Share(usage Usage) float64 {
 	share := 0.0
-	taken := usage.Fields()
-	for i, limit := range Usage(q).Fields() {
+	taken := Measures(usage)
+	for i, limit := range Measures(Usage(q)) {
 		if limit > 0 {
 			share = max(share, float64(taken[i])/float64(limit))
 		}
@@ -70,12 +71,12 @@ func (q Quota) Share(usage Usage) float64 {
 }
 
 // Value returns q as the value of an [OpQuota] operation.
-func (q Quota) Value() tree.Value { return tree.ObjectValue(q.LimitValues()) }
+func (q Quota) Value() tree.Value { return tree.ObjectValue(LimitValues(q)) }
 
 // LimitValues returns the limits that are set, by their names.
-func (q Quota) LimitValues() map[string]tree.Value {
+func LimitValues(q Quota) map[string]tree.Value {
 	members := make(map[string]tree.Value)
-	for i, limit := range Usage(q).Fields() {
+	for i, limit := range Measures(Usage(q)) {
 		if limit > 0 {
 			members[QuotaFields[i]] = tree.IntValue(int64(min(limit, math.MaxInt64)))
 		}
@@ -142,7 +143,7 @@ func (q PathQuota) text(format func(tree.Path) string) string {
 
 // Operation returns the [OpQuota] that sets q, or removes it if it has no limits.
 func (q PathQuota) Operation() Operation {
-	fields := q.LimitValues()
+	fields := LimitValues(q.Quota)
 	if q.Wildcards != 0 {
 		fields[quotaWildcards] = tree.IntValue(int64(q.Wildcards))
 	}

@@ -6,16 +6,16 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Check returns a *LimitError if o writes something that exceeds the settings. Existing items may
+// CheckSettings returns a *LimitError if o writes something that exceeds the settings. Existing items may
 // exceed a lowered limit, so removals and lifetime operations always pass. On-leave operations are
 // checked when they are registered. used holds the size and operation count of the
 // whole command.
-func (s Settings) Check(o Operation, used Settings) error {
+func CheckSettings(s Settings, o Operation, used Settings) error {
 	if s == (Settings{}) {
 		return nil
 	}
 	for _, onLeave := range o.Leave {
-		if err := s.Check(onLeave, used); err != nil {
+		if err := CheckSettings(s, onLeave, used); err != nil {
 			return err
 		}
 	}
@@ -89,7 +89,7 @@ func limitErrorOf(value tree.Value) *LimitError {
 func (s Settings) CheckWrite(t Transaction) error {
 	body, err := EncodeBody(t)
 	for i := 0; err == nil && i < len(t.Operations); i++ {
-		err = s.Check(t.Operations[i], Settings{CommandBytes: len(body) + MaxHeaderBytes, Operations: len(t.Operations)})
+		err = CheckSettings(s, t.Operations[i], Settings{CommandBytes: len(body) + MaxHeaderBytes, Operations: len(t.Operations)})
 	}
 	return err
 }

@@ -18,6 +18,7 @@ const (
 	NoLeaderZones = "none"
 )
 
+// SettingLeaderZones is the name under which [Settings].LeaderZones is encoded and stored.
 const SettingLeaderZones = "leader_zones"
 
 // CheckZone returns an error unless name is a valid name of a zone: 1 to [MaxZoneBytes] ASCII letters,

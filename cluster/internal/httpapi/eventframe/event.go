@@ -15,6 +15,7 @@ func Of(fields string, data any) jsonwrite.Content {
 	return func(j *jsonwrite.Writer) { j.Text(fields).Text("data: ").Small(data).Text("\n\n") }
 }
 
+// Field returns the line that names an event.
 func Field(name string) string { return "event: " + name + "\n" }
 
 // Mark returns an event without a result, whose data is an api.Mark.
@@ -73,6 +74,7 @@ func (t *Encoder) Assume(e cluster.Event) {
 	t.existed, t.Value, t.sentResult = e.Exists, e.Value, true
 }
 
+// Frame returns the frame of e.
 func (t *Encoder) Frame(e cluster.Event) jsonwrite.Content {
 	existed, before := t.existed, t.Value
 	t.existed, t.Value, t.Held = e.Exists, e.Value, 0
@@ -202,6 +204,7 @@ func resultField(result io.WriterTo) jsonwrite.Content {
 	return func(j *jsonwrite.Writer) { j.Text(`,"result":`).Value(result) }
 }
 
+// WriteSteps writes the steps as a JSON Patch.
 func WriteSteps(j *jsonwrite.Writer, steps []step) {
 	jsonwrite.List(j, steps, func(s step) { writeStep(j, s) })
 }

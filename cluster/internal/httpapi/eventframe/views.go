@@ -24,6 +24,7 @@ type namedView struct {
 	value   tree.Value
 }
 
+// NewViewsEncoder returns an encoder for the views with the given names and queries. With deltas, it sends patches.
 func NewViewsEncoder(names []string, queries []tree.Query, deltas bool) *ViewsEncoder {
 	t := &ViewsEncoder{deltas: deltas, views: make([]namedView, len(names))}
 	for i, name := range names {

@@ -17,6 +17,7 @@ import (
 // EscapedBytes is the longest JSON form of one byte.
 const EscapedBytes = 6
 
+// MediaType is that of JSON.
 const MediaType = "application/json"
 
 // BufferBytes is the most that a streamed response or event holds in memory.
@@ -42,6 +43,7 @@ func Raw(v tree.Value) json.RawMessage {
 // memory. It can be called repeatedly, and writes the same bytes each time.
 type Content func(*Writer)
 
+// Stream writes c to w, and returns the first error.
 func (c Content) Stream(w io.Writer) error {
 	out := Writer{w: &yieldingWriter{w: w}}
 	c(&out)
@@ -94,6 +96,7 @@ func (j *Writer) Err() error { return j.err }
 // Text writes s as it is.
 func (j *Writer) Text(s string) *Writer { return j.write(append(j.buffer(len(s)), s...)) }
 
+// Number writes n in decimal.
 func (j *Writer) Number(n uint64) *Writer {
 	return j.write(strconv.AppendUint(j.buffer(len("18446744073709551615")), n, 10))
 }
@@ -120,6 +123,7 @@ func (j *Writer) write(piece []byte) *Writer {
 	return j
 }
 
+// Boolean writes true or false.
 func (j *Writer) Boolean(b bool) *Writer { return j.Text(strconv.FormatBool(b)) }
 
 // Value writes a tree's value, item or query result.
@@ -139,6 +143,7 @@ func (j *Writer) Small(v any) *Writer {
 	return j.write(bytes.TrimSuffix(j.scratch.Bytes(), []byte("\n")))
 }
 
+// List writes an array, and calls write for each element. It stops at the first error.
 func List[T any](j *Writer, elements []T, write func(T)) {
 	j.Text("[")
 	for i, element := range elements {
@@ -153,6 +158,7 @@ func List[T any](j *Writer, elements []T, write func(T)) {
 	j.Text("]")
 }
 
+// ErrTooLong means that content exceeds the limit that the caller has set.
 var ErrTooLong = errors.New("the content is too long")
 
 // measure is a writer that counts bytes. It fails beyond limit, or when ctx is done.

@@ -3,6 +3,7 @@ package openapi
 // The OpenAPI description is generated from the tables that route and parse requests, and from the
 // wire types, so that it lists exactly what the handler accepts.
 
+// Document is an OpenAPI description.
 type Document struct {
 	OpenAPI    string                          `json:"openapi"`
 	Info       map[string]string               `json:"info"`
@@ -11,11 +12,13 @@ type Document struct {
 	Components Components                      `json:"components"`
 }
 
+// Components has the parts of a description that others refer to by name.
 type Components struct {
 	Schemas         Schemas                      `json:"schemas"`
 	SecuritySchemes map[string]map[string]string `json:"securitySchemes"`
 }
 
+// Operation describes one method of a path.
 type Operation struct {
 	ID          string                `json:"operationId"`
 	Summary     string                `json:"summary"`
@@ -26,6 +29,7 @@ type Operation struct {
 	Security    []map[string][]string `json:"security"`
 }
 
+// Parameter describes a parameter in the path, the query or the header.
 type Parameter struct {
 	Name        string  `json:"name"`
 	In          string  `json:"in"`
@@ -41,6 +45,7 @@ type Body struct {
 	Content     map[string]Media `json:"content,omitempty"`
 }
 
+// Media describes a body of one media type.
 type Media struct {
 	Schema *Schema `json:"schema,omitempty"`
 }

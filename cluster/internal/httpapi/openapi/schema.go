@@ -33,8 +33,10 @@ var (
 	Duration = &Schema{Type: "string", Description: "A duration with a unit, such as 30s."}
 )
 
+// Ref returns a reference to a named schema.
 func Ref(name string) *Schema { return &Schema{Ref: "#/components/schemas/" + name} }
 
+// ArrayOf returns the schema of an array of element.
 func ArrayOf(element *Schema) *Schema { return &Schema{Type: "array", Items: element} }
 
 // RequestObject returns the schema of an object in a request, which must not have unknown fields. A

@@ -42,6 +42,7 @@ func ClauseSchema[T any](known requestparse.Forms[T]) *Schema {
 	return &clause
 }
 
+// Introduction is the text at the top of the description.
 const Introduction = "The state tree of a gstate cluster. Send any request to any node, except that a mirror rejects membership changes. " +
 	"A write that fails with a code other than outcome_unknown was not applied, except that given_up covers only one attempt of a write that uses first-since. Unknown parameters and fields are rejected. " +
 	"A response omits an optional field that would be 0, false or empty. " +
@@ -66,10 +67,12 @@ type OperationDoc struct {
 	Repeat Repetition
 }
 
+// JSONOf describes a JSON body with the schema s.
 func JSONOf(s *Schema) map[string]Media {
 	return map[string]Media{jsonwrite.MediaType: {s}}
 }
 
+// JSONNamed describes a JSON body with a named schema.
 func JSONNamed(name string) map[string]Media { return JSONOf(Ref(name)) }
 
 // EventsOf describes a stream of server-sent events by their data. Generators omit the types that no
@@ -82,6 +85,7 @@ func EventsOf(names ...string) map[string]Media {
 	return map[string]Media{api.EventStreamType: {&data}}
 }
 
+// ItemWriteDoc describes a write of one item.
 func ItemWriteDoc(id, summary string, status int) OperationDoc {
 	return OperationDoc{
 		ID: id, Summary: summary, Request: JSONNamed("Value"), Response: JSONNamed("WriteResult"), Status: status,
@@ -89,6 +93,7 @@ func ItemWriteDoc(id, summary string, status int) OperationDoc {
 	}
 }
 
+// ParameterDoc is the schema and the description of a parameter.
 type ParameterDoc struct {
 	Schema *Schema
 	Text   string

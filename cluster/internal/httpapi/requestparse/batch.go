@@ -137,4 +137,5 @@ func (b *BatchBody) setCall(i int, parsed tree.Value) error {
 	return nil
 }
 
+// MaxKeyBytes is the length of the longest idempotency key.
 const MaxKeyBytes = 255

@@ -20,6 +20,7 @@ import (
 	"example.com/gstate/tree"
 )
 
+// BodyError explains an error in reading a body to its sender.
 func BodyError(err error) error {
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return fmt.Errorf("%w: body exceeds the limit of %d bytes", cluster.ErrTooLarge, tooLarge.Limit)
@@ -79,6 +80,7 @@ func (f Fields) Has(name string) bool {
 	return ok
 }
 
+// Value parses a field as any JSON value.
 func (f Fields) Value(name string) (tree.Value, error) {
 	value, err := tree.ParseJSON(f[name].Text)
 	return value, InField(name, f[name].locate(err))
@@ -99,10 +101,12 @@ func (f Fields) elements(name string) ([]any, error) {
 	return elements, nil
 }
 
+// Revision parses a field as a revision.
 func (f Fields) Revision(name string) (uint64, error) {
 	return Revision(name, string(f[name].Text))
 }
 
+// TTL parses a field as a TTL.
 func (f Fields) TTL(name string) (time.Duration, error) {
 	text, err := f.Value(name)
 	if err != nil {
@@ -123,6 +127,7 @@ func (f Fields) onLeaveOps(name string) (ops []cluster.Op, err error) {
 	return ops, r.End("object")
 }
 
+// Path parses a field as dotted text or an array of keys.
 func (f Fields) Path(name string) (tree.Path, error) {
 	value, err := f.Value(name)
 	if err != nil {

@@ -19,6 +19,7 @@ func RejectConditions(header http.Header) error {
 	return nil
 }
 
+// ReadConditions parses If-Match and If-None-Match of a read.
 func ReadConditions(header http.Header) (match, noneMatch Tags, err error) {
 	// An empty If-None-Match is an empty list, which a client without a cached copy may send.
 	match, err = TagsOf(header, "If-Match")
@@ -104,6 +105,7 @@ func (t Tags) Latest(reached uint64) (revision uint64, ok bool) {
 // MergePatchType is the media type of a JSON merge patch (RFC 7396).
 const MergePatchType = "application/merge-patch+json"
 
+// IsMergePatch reports whether the body of r is a JSON merge patch.
 func IsMergePatch(r *http.Request) bool {
 	if r.Method != http.MethodPatch {
 		return false

@@ -36,6 +36,7 @@ func Query(shape Span, at *tree.Path) (tree.Query, error) {
 // MaxQueryTokens is the most tokens, as [CountTokens] counts them, in the queries of one request.
 const MaxQueryTokens = 100_000
 
+// CheckQueryTokens fails if the queries of a request have more than [MaxQueryTokens] tokens.
 func CheckQueryTokens(tokens int) error {
 	if tokens > MaxQueryTokens {
 		return fmt.Errorf("%w: the request has %d query keys and values, the limit is %d", cluster.ErrTooLarge, tokens, MaxQueryTokens)

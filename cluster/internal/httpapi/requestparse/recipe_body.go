@@ -18,6 +18,7 @@ type RecipeBody struct {
 	Err    error
 }
 
+// Note keeps err, unless b has an error already.
 func (b *RecipeBody) Note(err error) { b.Err = cmp.Or(b.Err, InField("body", err)) }
 
 // Expect records that a field is not what it should be, unless it is absent or ok is true.

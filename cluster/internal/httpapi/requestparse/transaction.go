@@ -135,6 +135,7 @@ var OnLeaveForms = Forms[cluster.Op]{
 	"ephemeral":  argumentForm("ttl", Fields.TTL, cluster.Ephemeral),
 }
 
+// PathForm returns the form of a clause that has only a path.
 func PathForm[T any](make func(tree.Path) T) Form[T] {
 	return Form[T]{Read: func(clause Fields, kind string) (made T, err error) {
 		path, err := clause.Path(kind)
