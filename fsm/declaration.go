@@ -19,7 +19,7 @@ func (x declarations) check(root tree.Item, d protocol.Declare, level protocol.L
 		return nil
 	}
 	if other, ok := x.obstacle(d.Path, level); ok {
-		return protocol.DeclarationConflict(d, other)
+		return protocol.DeclarationConflict(d.Declaration, other)
 	}
 	if !x.admitsKind(d.Kind) {
 		return fmt.Errorf("%w: the cluster already has the maximum of %d kinds of recipe", tree.ErrTooLarge, MaxKinds)
@@ -27,14 +27,14 @@ func (x declarations) check(root tree.Item, d protocol.Declare, level protocol.L
 	item := root
 	for n, key := range d.Path {
 		if item.IsLeaf() && item.Kind() != tree.Null {
-			return protocol.DataConflict(d, d.Path[:n], item)
+			return protocol.DataConflict(d.Declaration, d.Path[:n], item)
 		}
 		item, _ = item.Child(key)
 	}
 	if item.Exists() && (d.Adopt == 0 || item.Created() != d.Adopt) {
 		// The parent of a busy recipe comes and goes faster than a writer can name its creation revision.
 		if level < protocol.NestingLevel || !x.anyBelow(d.Path) {
-			return protocol.DataConflict(d, d.Path, item)
+			return protocol.DataConflict(d.Declaration, d.Path, item)
 		}
 	}
 	return nil

@@ -75,7 +75,7 @@ func (d *Draft) certainlyOverQuota(operations []protocol.Operation) *QuotaError 
 // addsOneChild reports whether o would succeed in adding a child to an existing array
 // or object.
 func (d *Draft) addsOneChild(o protocol.Operation) bool {
-	if o.Kind != protocol.OpSet && o.Kind != protocol.OpInsert || len(o.Path) == 0 || d.limits().Check(o, Settings{CommandBytes: d.size, Operations: 1}) != nil {
+	if o.Kind != protocol.OpSet && o.Kind != protocol.OpInsert || len(o.Path) == 0 || protocol.CheckSettings(d.limits(), o, Settings{CommandBytes: d.size, Operations: 1}) != nil {
 		return false
 	}
 	parent, _ := d.edit.Get(o.Path[:len(o.Path)-1])
