@@ -4,6 +4,8 @@
 //
 //	go test ./...
 //
+// With -short, it omits the tests that call [Long].
+//
 // The slow tier runs the same tests with more seeds and larger inputs, and adds
 // soak tests, builds with a patched standard library, and power cuts:
 //
@@ -37,6 +39,14 @@ func Slow(t testing.TB) {
 	t.Helper()
 	if !IsSlow() {
 		t.Skipf("slow tier: set %s=1 to run this test", Variable)
+	}
+}
+
+// Long skips the test under -short. A test of the fast tier calls it first if it takes over 0.3 s.
+func Long(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("takes too long for -short")
 	}
 }
 

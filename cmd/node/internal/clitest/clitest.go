@@ -1,5 +1,5 @@
 // Package clitest runs the program in the test process or in a child process, against fake or real nodes.
-// With -short, a test that starts a node is skipped, because the node runs in real time.
+// With SKIP_REAL_TIME set, a test that starts a node is skipped, because the node runs in real time.
 package clitest
 
 import (

@@ -3,6 +3,7 @@ package clitest
 import (
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"testing"
 	"time"
 
@@ -25,7 +26,7 @@ type Node struct {
 // OpenNode opens a node that is ready, and closes it at the end of the test.
 func OpenNode(t *testing.T, changes ...func(*cluster.Config)) *Node {
 	t.Helper()
-	SkipIfShort(t)
+	RealTime(t)
 	cfg := cluster.Config{
 		ID: "a", Dir: t.TempDir(), Network: memnet.New().Host("a"),
 		Peers:            []cluster.Peer{{ID: "a", Address: "a:7000"}},
@@ -53,15 +54,15 @@ func OpenNode(t *testing.T, changes ...func(*cluster.Config)) *Node {
 
 // serve runs an HTTP server until the end of the test, and returns its URL.
 func serve(t *testing.T, handle http.HandlerFunc) string {
-	SkipIfShort(t)
+	RealTime(t)
 	server := httptest.NewServer(handle)
 	t.Cleanup(server.Close)
 	return server.URL
 }
 
-// SkipIfShort keeps the tests that run in real time out of the repetitions of their package.
-func SkipIfShort(t *testing.T) {
-	if testing.Short() {
+// RealTime keeps the tests that run in real time out of the repetitions of their package by .ci/repeat.
+func RealTime(t *testing.T) {
+	if os.Getenv("SKIP_REAL_TIME") != "" {
 		t.Skip("runs in real time")
 	}
 }

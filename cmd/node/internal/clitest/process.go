@@ -100,7 +100,7 @@ func StartFor(t *testing.T, life time.Duration, args ...string) *Process {
 // StartCommand starts command with its input and outputs connected to the test.
 func StartCommand(t *testing.T, command *exec.Cmd) *Process {
 	t.Helper()
-	SkipIfShort(t)
+	RealTime(t)
 	p := &Process{Command: command, Stderr: new(SharedText)}
 	p.Command.Stderr = p.Stderr
 	p.Command.WaitDelay = time.Second // its descendants may keep stderr open

@@ -116,7 +116,7 @@ func (n *limitedNode) measure(t *testing.T, args ...string) string {
 }
 
 func TestRevertOfEveryFieldOfAFullNodeStaysWithinItsMemory(t *testing.T) {
-	clitest.SkipIfShort(t)
+	clitest.RealTime(t)
 	tier.Slow(t)
 	n, backup := startLimitedNode(t), filepath.Join(t.TempDir(), "users.backup")
 	target := strconv.FormatUint(n.writeUsers(t, "good"), 10)

@@ -15,7 +15,7 @@ import (
 )
 
 func TestDemoPassesWithRealProcesses(t *testing.T) {
-	clitest.SkipIfShort(t)
+	clitest.RealTime(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "demo")
 	program, err := os.Executable()
@@ -102,7 +102,7 @@ func TestKilledDemoLeavesNoProcessBehind(t *testing.T) {
 }
 
 func TestDemoThatFailsNamesItsLogs(t *testing.T) {
-	clitest.SkipIfShort(t)
+	clitest.RealTime(t)
 	t.Setenv(clitest.AsProgram, "broken") // inherited by the nodes
 	dir := filepath.Join(t.TempDir(), "demo")
 	got := clitest.Run(t.Context(), "", "demo", "--data", dir)

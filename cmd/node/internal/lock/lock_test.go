@@ -226,6 +226,6 @@ func TestLockWithNonsenseIsAUsageError(t *testing.T) {
 }
 
 func TestLockWithoutACluster(t *testing.T) {
-	clitest.SkipIfShort(t)
+	clitest.RealTime(t)
 	runLock(clitest.Context(t), clitest.ClosedPortURL(t), "--", "echo", "never").Check(t, cli.ExitUnavailable, "", "lock locks.report: http://")
 }

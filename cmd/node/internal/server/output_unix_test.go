@@ -36,7 +36,7 @@ var brokenOutputs = map[string]func(reader, writer *os.File) error{
 
 func startWithOutput(t *testing.T, broken func(reader, writer *os.File) error, args ...string) *exec.Cmd {
 	t.Helper()
-	clitest.SkipIfShort(t)
+	clitest.RealTime(t)
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

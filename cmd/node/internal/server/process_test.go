@@ -94,7 +94,7 @@ func TestMemberThatCannotStartGivesAHint(t *testing.T) {
 }
 
 func TestSoleNodeWithAJoinTokenNeedsInit(t *testing.T) {
-	clitest.SkipIfShort(t)
+	clitest.RealTime(t)
 	t.Parallel()
 	args := append(clitest.SingleNode(t, t.TempDir()), "--join-token", "secret")
 	initArgs := append([]string{"init"}, args[1:]...)

@@ -16,7 +16,7 @@ import (
 )
 
 func TestRecoverReportsWhatItWouldDoAndDoesIt(t *testing.T) {
-	clitest.SkipIfShort(t)
+	clitest.RealTime(t)
 	for _, storage := range []string{"bolt", "wal"} {
 		t.Run(storage, func(t *testing.T) { recoverFrom(t, storage) })
 	}
