@@ -4,8 +4,8 @@ go 1.27.0
 
 require (
 	example.com/gstate v0.0.0
-	github.com/chromedp/cdproto v0.162.8
-	github.com/chromedp/chromedp v0.25.0
+	github.com/chromedp/cdproto v0.162.11
+	github.com/chromedp/chromedp v0.25.3
 	github.com/coder/websocket v1.8.17
 )
 
