@@ -15,7 +15,7 @@ import (
 
 // Config.Peers bootstraps a cluster and cannot change one. If an operator extends the list and
 // restarts, the nodes with empty directories wait, because the existing members never respond as
-// empty members of the longer list. After cluster.Init, or on v0.10.0, a quorum of them
+// empty members of the longer list. After cluster.Init, a quorum of them
 // could bootstrap a second cluster. Two checks cover that:
 //
 //  1. A node without a log does not bootstrap while one of its peers is known to

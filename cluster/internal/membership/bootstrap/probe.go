@@ -235,8 +235,7 @@ func (s *Starter) recordPeersMismatch(mismatch error) error {
 	return s.Identity.Update(func(i *datadir.Identity) { i.Bootstrapped = mismatch == nil })
 }
 
-// hasLogRequest returns the request of KindHasLog. It is empty unless cluster.Init has prepared this
-// member. v0.10.0 ignores it.
+// hasLogRequest returns the request of KindHasLog. It is empty unless cluster.Init has prepared this member.
 func (s *Starter) hasLogRequest() []byte {
 	if s.Identity.Initial().Initialized {
 		return []byte{1}

@@ -21,8 +21,6 @@ type timing struct {
 	Flush time.Duration `json:"flush"`
 	// Delay is the member's recent scheduling delay.
 	Delay time.Duration `json:"delay,omitempty"`
-	// HasDelay is always set, because a leader with v0.10.0 otherwise ignores Delay.
-	HasDelay bool `json:"has_delay,omitempty"`
 	// RoundTrips has the round-trip time to each of the requested voters that responded.
 	RoundTrips map[string]time.Duration `json:"round_trips"`
 	// Writes counts the commands of the member and its mirrors since the member's start.

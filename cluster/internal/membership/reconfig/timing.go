@@ -114,7 +114,7 @@ func (m *Manager) ownTiming(probe bool) timing {
 	now := time.Now()
 	return timing{
 		Flush: m.Disk.LatestWrite(probe), Writes: m.OwnWrites(), Declines: m.preference.declines(m.leaderZones(), now), Pause: m.pause.get(now),
-		Delay: m.Scheduling.Delay(), HasDelay: true,
+		Delay: m.Scheduling.Delay(),
 	}
 }
 
