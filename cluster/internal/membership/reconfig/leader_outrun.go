@@ -19,32 +19,48 @@ import (
 
 // outrun returns a Concern if this node leads term, and other voters would be clearly faster.
 func (m *Manager) outrun(term uint64) *Concern {
-	w, now := m.samples(), time.Now()
+	const reason = "other voters would commit faster"
+	samples, now := m.samples(), time.Now()
 	if m.RunsLeaderWork() {
 		m.worked = now
 	}
-	if len(w) == 0 {
+	if len(samples) == 0 {
 		return nil
 	}
-	substitutes := slices.DeleteFunc(m.preference.substitutes(now), func(id string) bool {
-		return w[len(w)-1].members[id].Declines || !w.holdsLease(id, m.HeartbeatTimeout)
+	latest := samples[len(samples)-1]
+	candidates := filter(m.preference.substitutes(now), func(id string) bool {
+		return !latest.members[id].Declines && samples.holdsLease(id, m.HeartbeatTimeout)
 	})
-	concern := &Concern{Reason: "other voters would commit faster"}
-	accepted, chosen := m.preference.accepted(term, now)
-	if m.listed() && !chosen {
-		idle := w.withoutDelay(m.Self)
-		concern.faster = slices.DeleteFunc(slices.Clone(substitutes), func(id string) bool { return !idle.outruns(id, m.Self, 1) })
+	acceptedOverhead, chosenByOperator := m.preference.accepted(term, now)
+
+	// A leader that the leader zones keep in office yields to faster disks and links. Its CPU is not compared here.
+	if m.listed() && !chosenByOperator {
+		idle := samples.withoutDelay(m.Self)
+		faster := filter(candidates, func(id string) bool { return idle.outruns(id, m.Self, 1) })
+		if len(faster) > 0 {
+			return &Concern{Reason: reason, faster: faster}
+		}
 	}
-	if w = w.since(m.worked); len(concern.faster) == 0 && len(w) > 0 && m.pause.get(now).Left <= 0 {
-		concern.overloaded = true
-		concern.faster = slices.DeleteFunc(substitutes, func(id string) bool {
-			return !w.overloaded(m.Self, id, accepted) || !w.outruns(id, m.Self, w.coverage()) || !w.relieves(id, m.Self)
-		})
-	}
-	if len(concern.faster) == 0 {
+
+	// Any leader yields if it has been overloaded since its leader work ended, unless the cluster's pause is in effect.
+	sinceWork := samples.since(m.worked)
+	if len(sinceWork) == 0 || m.pause.get(now).Left > 0 {
 		return nil
 	}
-	return concern
+	faster := filter(candidates, func(id string) bool {
+		return sinceWork.overloaded(m.Self, id, acceptedOverhead) &&
+			sinceWork.outruns(id, m.Self, sinceWork.coverage()) &&
+			sinceWork.relieves(id, m.Self)
+	})
+	if len(faster) == 0 {
+		return nil
+	}
+	return &Concern{Reason: reason, faster: faster, overloaded: true}
+}
+
+// filter returns a new slice with the members that match.
+func filter(ids []string, match func(id string) bool) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !match(id) })
 }
 
 // listed reports whether this node is in a leader zone.
