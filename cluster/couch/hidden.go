@@ -58,52 +58,62 @@ func (d database) keepLinks(stored, given tree.Value) (kept tree.Value, ok bool)
 	return given, true
 }
 
-// keepElements is keepLinks for arrays. It pairs elements only if the client sees them as equal, because a
-// position does not identify an element.
+// keepElements is like keepLinks, for arrays. The client may have reordered the array, so a position does not identify
+// an element. Instead, the elements are grouped by how they appear to the client. For each group that has hidden links:
+//
+//   - If the client has sent as many elements as are stored, they are paired in order, and get their links back.
+//   - If it has sent none, it has removed them. But if it has also added an element with a null, that may be
+//     one of them after an edit, so ok is false.
+//   - If it has sent any other number, it is unclear which elements remain, so ok is false.
 func (d database) keepElements(stored, given tree.Value) (kept tree.Value, ok bool) {
-	// alike has the stored elements that look the same, and the positions of the given ones that do.
-	type alike struct {
-		stored []tree.Value
-		places []int
-		hidden bool
-	}
-	groups := make(map[string]*alike)
+	groups := make(map[string]*elementGroup)
 	for _, element := range stored.Elements() {
-		text := d.looks(element)
-		if groups[text] == nil {
-			groups[text] = new(alike)
+		key := d.appearance(element)
+		group := groups[key]
+		if group == nil {
+			group = new(elementGroup)
+			groups[key] = group
 		}
-		g := groups[text]
-		g.stored, g.hidden = append(g.stored, element), g.hidden || contains(element, d.isOutside)
+		group.stored = append(group.stored, element)
+		group.hasHiddenLinks = group.hasHiddenLinks || contains(element, d.isOutside)
 	}
 	var elements []tree.Value
-	addsNull := false
+	addedNull := false // whether an element without a stored counterpart contains a null
 	for i, element := range given.Elements() {
 		elements = append(elements, element)
-		g := groups[d.looks(element)]
-		if g != nil {
-			g.places = append(g.places, i)
+		group := groups[d.appearance(element)]
+		if group != nil {
+			group.givenAt = append(group.givenAt, i)
 		}
-		if g == nil || len(g.places) > len(g.stored) {
-			addsNull = addsNull || contains(element, func(v tree.Value) bool { return v.Kind() == tree.Null })
-		}
+		added := group == nil || len(group.givenAt) > len(group.stored)
+		addedNull = addedNull || added && contains(element, isNull)
 	}
-	for _, g := range groups {
-		switch {
-		case !g.hidden:
-		case len(g.places) == len(g.stored):
-			for i, place := range g.places {
-				elements[place], _ = d.keepLinks(g.stored[i], elements[place]) // equal looks leave no doubt
-			}
-		case len(g.places) > 0 || addsNull: // a new element with a null may be an edited one
+	for _, group := range groups {
+		removed := len(group.givenAt) == 0 && !addedNull
+		if !group.hasHiddenLinks || removed {
+			continue
+		}
+		if len(group.givenAt) != len(group.stored) {
 			return given, false
+		}
+		for i, at := range group.givenAt {
+			elements[at], _ = d.keepLinks(group.stored[i], elements[at]) // cannot fail, because both appear the same
 		}
 	}
 	return tree.ArrayValue(elements...), true
 }
 
-// looks returns a text that is equal for values that a JavaScript client cannot tell apart, such as 1 and 1.0.
-func (d database) looks(v tree.Value) string {
+// elementGroup holds the elements of an array that appear the same to a client.
+type elementGroup struct {
+	stored []tree.Value
+	// givenAt holds the indexes of the group's elements in the array that the client has sent.
+	givenAt []int
+	// hasHiddenLinks reports whether a stored element contains a link to an item outside the database.
+	hasHiddenLinks bool
+}
+
+// appearance returns a text that is equal for values that a JavaScript client cannot tell apart, such as 1 and 1.0.
+func (d database) appearance(v tree.Value) string {
 	text := d.exportLinks(v).String()
 	var parsed any
 	err := json.Unmarshal([]byte(text), &parsed)
@@ -113,6 +123,8 @@ func (d database) looks(v tree.Value) string {
 	canonical, _ := json.Marshal(parsed) // what was JSON can be encoded
 	return string(canonical)
 }
+
+func isNull(v tree.Value) bool { return v.Kind() == tree.Null }
 
 func isLink(v tree.Value) bool { return v.Kind() == tree.Link }
 
