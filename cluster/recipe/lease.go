@@ -32,6 +32,17 @@ type lease struct {
 	pending atomic.Pointer[pendingRelease]
 }
 
+// heldContext is a lease's context. Its Err method checks the deadline first.
+type heldContext struct {
+	context.Context
+	lease *lease
+}
+
+func (c heldContext) Err() error {
+	c.lease.Check()
+	return c.Context.Err()
+}
+
 // pendingRelease identifies a release whose outcome is unknown. kind names the call, such as "ack".
 type pendingRelease struct {
 	id   cluster.WriteID

@@ -136,17 +136,6 @@ func (h *Held) Unlock(ctx context.Context) error {
 	return wrap("unlock", h.lease.path, h.lease.release(ctx, "unlock"))
 }
 
-// heldContext is a lease's context. Its Err method checks the deadline first.
-type heldContext struct {
-	context.Context
-	lease *lease
-}
-
-func (c heldContext) Err() error {
-	c.lease.Check()
-	return c.Context.Err()
-}
-
 // RWMutex is a distributed lock held by either one writer or any number of readers.
 // Readers and writers share one FIFO queue, so neither can starve. It is not
 // reentrant or upgradable: a reader that calls Lock waits for its own read lock.

@@ -182,6 +182,14 @@ func retry(ctx context.Context, handler func() error, failed func(error)) error 
 	return context.Cause(ctx)
 }
 
+// wrap prefixes err with the operation and the path. It returns nil if err is nil.
+func wrap(op string, path tree.Path, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s %v: %w", op, path, err)
+}
+
 // protect calls a user's handler once, and converts a panic to an error.
 func protect(handler func() error) (err error) {
 	defer func() {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -50,14 +49,6 @@ func newWaitQueue(node Node, r cluster.Recipe, ttl time.Duration, op string) (wa
 	l := waitQueue{node: node, recipe: r, path: path, ttl: ttl, operation: op, cleanup: deleteWhenEmpty(path)}
 	l.readers, l.others = new(localWaiters), new(localWaiters)
 	return l, wrap("new "+op, path, err)
-}
-
-// wrap prefixes err with the operation and the path. It returns nil if err is nil.
-func wrap(op string, path tree.Path, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%s %v: %w", op, path, err)
 }
 
 // enter joins the queue and blocks until rule admits the caller. The operations in more are applied
