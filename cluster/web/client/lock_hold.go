@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"example.com/gstate/internal/ctxutil"
@@ -14,6 +13,8 @@ import (
 
 // ErrLockLost is the cause of the context from [Client.Hold] once the lock is broken, has expired, or may expire soon.
 var ErrLockLost = errors.New("the lock is lost")
+
+var errEntryDeleted = fmt.Errorf("%w: its entry was deleted", ErrLockLost)
 
 // watchAfter is how long AwaitLoss waits before it opens a stream. Most locks are released earlier.
 const watchAfter = 100 * time.Millisecond
@@ -24,47 +25,22 @@ const watchAfter = 100 * time.Millisecond
 //
 // The caller must call stop, which ends the context and waits for Hold's goroutines, and then [Client.Release].
 func (c *Client) Hold(ctx context.Context, lock Lock) (held context.Context, stop func()) {
-	held, cancel := context.WithCancelCause(ctx)
-	if time.Since(lock.Start) >= lease.Reliable(lock.TTL) { // the next holder may already run
-		cancel(fmt.Errorf("%w: it was not refreshed in time: %w", ErrLockLost, context.DeadlineExceeded))
-		return held, func() {}
-	}
-	var running sync.WaitGroup
-	running.Go(func() {
-		if c.AwaitLoss(held, lock) == nil {
-			cancel(fmt.Errorf("%w: its entry was deleted", ErrLockLost))
-		}
+	holder := lease.Hold(ctx, lease.Remote{
+		TTL: lock.TTL, Start: lock.Start,
+		Refresh: func(ctx context.Context, _ time.Duration) (lost bool, err error) {
+			// The timeout leaves time to try another node.
+			err = c.WithTimeout(min(c.timeout, lock.TTL/lease.RenewalsPerTTL)).Refresh(ctx, lock)
+			if IsDefinitive(err) && !errors.Is(err, ErrOutcomeUnknown) {
+				return true, fmt.Errorf("%w: %w", ErrLockLost, err)
+			}
+			return false, err
+		},
+		AwaitLoss: func(ctx context.Context) error { return cmp.Or(c.AwaitLoss(ctx, lock), errEntryDeleted) },
+		Late: func(failure error) error {
+			return fmt.Errorf("%w: it was not refreshed in time: %w", ErrLockLost, cmp.Or(failure, context.DeadlineExceeded))
+		},
 	})
-	running.Go(func() { cancel(fmt.Errorf("%w: %w", ErrLockLost, c.keepRefreshing(held, lock))) })
-	return held, func() {
-		cancel(nil)
-		running.Wait()
-	}
-}
-
-// keepRefreshing returns the error that ends the lease.
-func (c *Client) keepRefreshing(ctx context.Context, lock Lock) error {
-	deadline := lease.NewDeadline(ctx, lock.TTL, lock.Start, func() error { return context.DeadlineExceeded })
-	defer deadline.End(nil)
-	var failure, rejection error
-	lease.Keep(deadline.Context(), nil, lock.TTL, lock.Start, func(ctx context.Context) error {
-		sent := time.Now()
-		// The timeout leaves time to try another node.
-		switch err := c.WithTimeout(min(c.timeout, lock.TTL/lease.RenewalsPerTTL)).Refresh(ctx, lock); {
-		case ctx.Err() != nil:
-			failure = context.Cause(ctx)
-		case err == nil:
-			failure = nil
-			deadline.Renew(sent)
-		case IsDefinitive(err) && !errors.Is(err, ErrOutcomeUnknown):
-			rejection = err
-			deadline.End(err)
-		default:
-			failure = err
-		}
-		return failure
-	})
-	return cmp.Or(rejection, fmt.Errorf("it was not refreshed in time: %w", cmp.Or(failure, context.Cause(deadline.Context()))))
+	return holder.Context(), holder.Stop
 }
 
 // AwaitLoss blocks until a node reports that the lock's entry is deleted, and returns nil. Its only error is the cause of

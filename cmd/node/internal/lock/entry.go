@@ -1,11 +1,10 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster/web/client"
@@ -21,33 +20,38 @@ const (
 
 var errEntryGone = errors.New("its queue entry is gone: the lease expired or the entry was removed")
 
-// queueEntry is the queue entry with which this process holds the lock. A goroutine refreshes the lease
+// queueEntry is the queue entry with which this process holds the lock. Its lease is refreshed
 // until it is lost or released.
 type queueEntry struct {
-	*lease.Deadline
+	*lease.Holder
 	client.Lock
 	nodes *client.Client
-	// refreshDone is closed when the refresh goroutine has exited.
-	refreshDone chan struct{}
-	// renewals holds a value when the deadline has moved since the last receive.
-	renewals chan struct{}
-	// failed is the error of the last refresh, or nil.
-	failed atomic.Pointer[error]
 }
 
 // newQueueEntry starts refreshing a lock. The caller must call release.
 func newQueueEntry(nodes *client.Client, lock client.Lock) *queueEntry {
-	p := &queueEntry{nodes: nodes, Lock: lock, refreshDone: make(chan struct{}), renewals: make(chan struct{}, 1)}
-	p.Deadline = lease.NewDeadline(context.Background(), lock.TTL, lock.Start, p.expiredError)
-	go p.refreshLoop(lock.Start)
+	p := &queueEntry{nodes: nodes, Lock: lock}
+	p.Holder = lease.Hold(context.Background(), lease.Remote{
+		TTL: lock.TTL, Start: lock.Start, Refresh: p.refresh, Late: p.expiredError,
+		AwaitLoss: func(ctx context.Context) error { return cmp.Or(nodes.AwaitLoss(ctx, lock), errEntryGone) },
+	})
 	return p
 }
 
-// expiredError returns the error for a lease that was not refreshed in time.
-func (p *queueEntry) expiredError() error {
+// refresh implements lease.Remote.Refresh.
+func (p *queueEntry) refresh(ctx context.Context, left time.Duration) (lost bool, err error) {
+	err = p.nodes.WithTimeout(min(left, p.nodes.Timeout())).Refresh(ctx, p.Lock)
+	if isGone(err) {
+		return true, errEntryGone
+	}
+	return isNotApplied(err), err
+}
+
+// expiredError implements lease.Remote.Late.
+func (p *queueEntry) expiredError(failure error) error {
 	text := fmt.Sprintf("its lease was not refreshed within %v", lease.Reliable(p.TTL))
-	if failed := p.failed.Load(); failed != nil {
-		return fmt.Errorf("%s: %w", text, *failed)
+	if failure != nil {
+		return fmt.Errorf("%s: %w", text, failure)
 	}
 	return errors.New(text)
 }
@@ -58,50 +62,10 @@ func (p *queueEntry) lost() error {
 	return context.Cause(p.Context())
 }
 
-// refreshLoop renews the lease until it ends. The first interval is measured from sent.
-func (p *queueEntry) refreshLoop(sent time.Time) {
-	defer close(p.refreshDone)
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	watching.Go(func() { // a broken lock must not last until the next refresh
-		if p.nodes.AwaitLoss(p.Context(), p.Lock) == nil {
-			p.End(errEntryGone)
-		}
-	})
-	lease.Keep(p.Context(), nil, p.TTL, sent, func(context.Context) error {
-		err := p.extend(time.Now())
-		switch {
-		case err == nil:
-		case isGone(err):
-			p.End(errEntryGone)
-		case isNotApplied(err):
-			p.End(err)
-		default:
-			p.failed.Store(&err)
-		}
-		return err
-	})
-}
-
-// extend refreshes the lease once, counting from sent.
-func (p *queueEntry) extend(sent time.Time) error {
-	err := p.nodes.WithTimeout(min(p.Left(), p.nodes.Timeout())).Refresh(p.Context(), p.Lock)
-	if err == nil {
-		p.Renew(sent)
-		p.failed.Store(nil)
-		select {
-		case p.renewals <- struct{}{}:
-		default:
-		}
-	}
-	return err
-}
-
 // release ends the lease locally and removes the entry. It returns errEntryGone if the entry was
 // already gone. It retries for the client's timeout, but not past the lease's expiry.
 func (p *queueEntry) release() error {
-	p.End(nil)
-	<-p.refreshDone
+	p.Stop()
 	deadline := time.Now().Add(min(p.nodes.Timeout(), p.Left()+p.TTL-lease.Reliable(p.TTL)))
 	// The first attempt is applied at most once. A rejection then proves that the entry was already
 	// gone, rather than removed by a duplicate request.

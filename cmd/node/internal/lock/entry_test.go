@@ -78,7 +78,7 @@ func TestLeaseExpiresLocallyFirst(t *testing.T) {
 				p := newQueueEntry(nodes, client.Lock{Entry: testLock.Child("K"), Token: 7, TTL: 15 * time.Second, Start: begin})
 				<-p.Context().Done()
 				took := time.Since(begin)
-				<-p.refreshDone
+				p.Stop()
 				if cause := context.Cause(p.Context()); took != test.ended || !strings.Contains(cause.Error(), test.cause) {
 					t.Errorf("ended after %v with %v, want %v and %q", took, cause, test.ended, test.cause)
 				}
@@ -105,7 +105,8 @@ func testLongLeaseIsRefreshed(t *testing.T, c *clustertest.Cluster) {
 		t.Fatal(err)
 	}
 	p := newQueueEntry(nodes, lock)
-	if err := p.extend(time.Now()); err != nil {
+	_, err = p.refresh(t.Context(), p.Left())
+	if err != nil {
 		t.Error(err)
 	}
 	if err := p.release(); err != nil {

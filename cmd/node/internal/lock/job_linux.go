@@ -103,7 +103,7 @@ func (s *supervised) wait(process *exec.Cmd, socket *os.File, path string) {
 	case err != nil:
 		s.err = fmt.Errorf("copying the input or output of COMMAND: %w", err)
 	case s.report.Expired: // perhaps just before a renewal reached the supervisor
-		s.held.End(s.held.expiredError())
+		s.held.Expire()
 	}
 }
 

@@ -267,7 +267,7 @@ func execute(command *exec.Cmd, held *queueEntry, signals <-chan os.Signal) (int
 		select {
 		case <-child.done():
 			return child.status()
-		case <-held.renewals:
+		case <-held.Renewals():
 			child.renewed()
 		case s := <-signals:
 			child.forward(s)
