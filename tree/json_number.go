@@ -19,12 +19,16 @@ func (e integerRangeError) Error() string {
 func (integerRangeError) Unwrap() error        { return ErrInvalid }
 func (integerRangeError) Is(target error) bool { return target == strconv.ErrRange }
 
+func errMalformedNumber(text string) error {
+	return fmt.Errorf("malformed number %.40q: %w", text, ErrInvalid)
+}
+
 // parseNumber parses a JSON number as an Int if it has no fraction or exponent, and as a Float
 // otherwise. An integer outside int64 is an error, because converting it to a Float would silently
 // corrupt identifiers. Errors quote at most 40 bytes of text.
 func parseNumber(text string) (Value, error) {
 	if !isNumber(text) {
-		return Value{}, fmt.Errorf("malformed number %.40q: %w", text, ErrInvalid)
+		return Value{}, errMalformedNumber(text)
 	}
 	if !strings.ContainsAny(text, ".eE") {
 		i, err := strconv.ParseInt(text, 10, 64)

@@ -1,13 +1,15 @@
 package tree
 
 import (
+	"bytes"
 	"encoding/base64"
+	"encoding/json/jsontext"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
+	"sync"
 )
 
 // The special form of bytes in JSON: {"_": "$bytes", "base64": "..."}, standard
@@ -37,268 +39,218 @@ func ParseJSON(data []byte) (Value, error) { return strictRules.parseJSON(data, 
 
 // parseJSON is like ParseJSON, for a value nested depth levels deep.
 func (r rules) parseJSON(data []byte, depth int) (Value, error) {
-	j := jsonReader{rules: r, src: data}
-	v, err := j.value(depth)
+	v, end, err := r.parseJSONAt(data, 0, depth)
 	if err != nil {
 		return Value{}, err
 	}
-	if j.peek(); j.at < len(data) {
-		return Value{}, j.errorf("unexpected data after the value")
+	end = skipAny(data, end, jsonSpace)
+	if end < len(data) {
+		return Value{}, invalidJSON(end, "unexpected data after the value")
 	}
 	return v, nil
 }
 
-// jsonReader is a recursive-descent JSON parser. Its methods advance j.at past what they read, or
-// to the position of an error. Package encoding/json is unsuitable: it accepts duplicate keys,
-// silently replaces invalid UTF-8, and by default loses the digits of large integers.
+// parseJSONAt parses the value that begins at offset start of data, and returns the offset after that
+// value. Its error is a *JSONError with an offset in data.
+func (r rules) parseJSONAt(data []byte, start, depth int) (v Value, end int, err error) {
+	j := jsonReaders.Get().(*jsonReader)
+	j.rules, j.src, j.start, j.input = r, data, start, *bytes.NewBuffer(data[start:])
+	j.decoder.Reset(&j.input, jsontext.AllowDuplicateNames(true)) // object finds duplicates more cheaply
+	v, err = j.value(depth)
+	end = j.offset()
+	j.src, j.input = nil, bytes.Buffer{} // the pool must not keep data alive
+	j.decoder.Reset(&j.input)
+	jsonReaders.Put(j)
+	return v, end, err
+}
+
+// jsonReader builds a Value from the tokens of a decoder, which checks the grammar of RFC 8259, UTF-8 and
+// surrogate pairs. Replicas read the queries in the log with it, so what it accepts must never change.
 type jsonReader struct {
 	rules rules // how to treat reserved keys
-	src   []byte
-	at    int // read offset in src
+	// The decoder reads src[start:] through input, without a copy.
+	src     []byte
+	start   int
+	input   bytes.Buffer
+	decoder jsontext.Decoder
 }
 
-// errorf returns an ErrInvalid error at the current offset.
-func (j *jsonReader) errorf(format string, args ...any) error {
-	return j.wrap(fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), ErrInvalid))
-}
+// jsonReaders saves the allocation of a decoder, which would dominate the cost of a short text.
+var jsonReaders = sync.Pool{New: func() any { return new(jsonReader) }}
 
-// wrap adds the current offset to err.
-func (j *jsonReader) wrap(err error) error { return &JSONError{Offset: j.at, Err: err} }
+// offset returns the offset in src after the last token that was read.
+func (j *jsonReader) offset() int { return j.start + int(j.decoder.InputOffset()) }
 
-// peek skips white space and returns the next byte without consuming it, or 0 at the end.
-func (j *jsonReader) peek() byte {
-	for ; j.at < len(j.src); j.at++ {
-		switch c := j.src[j.at]; c {
-		case ' ', '\t', '\r', '\n':
-		default:
-			return c
-		}
+// errorAt returns err as a *JSONError with the given offset, or nil if err is nil.
+func errorAt(offset int, err error) error {
+	if err == nil {
+		return nil
 	}
-	return 0
+	return &JSONError{Offset: offset, Err: err}
+}
+
+// invalidJSON returns an ErrInvalid error at the given offset.
+func invalidJSON(offset int, reason string) error {
+	return errorAt(offset, fmt.Errorf("%s: %w", reason, ErrInvalid))
+}
+
+const (
+	jsonSpace   = " \t\r\n"
+	numberBytes = "0123456789.-+eE"
+)
+
+// skipAny returns the offset of the first byte of text, from offset at on, that is not in set.
+func skipAny(text []byte, at int, set string) int {
+	for at < len(text) && strings.IndexByte(set, text[at]) >= 0 {
+		at++
+	}
+	return at
+}
+
+// next reads a token, and returns its kind and its text in src.
+func (j *jsonReader) next() (jsontext.Kind, []byte, error) {
+	start := j.offset()
+	token, err := j.decoder.ReadToken()
+	if err != nil {
+		return jsontext.KindInvalid, nil, j.syntaxError(err)
+	}
+	text := j.src[start:j.offset()]
+	for text[0] <= ' ' || text[0] == ',' || text[0] == ':' {
+		text = text[1:]
+	}
+	return token.Kind(), text, nil
+}
+
+// unquote returns the content of a string that the decoder has validated. Token.String would validate it again.
+func unquote(quoted []byte) string {
+	if bytes.IndexByte(quoted, '\\') < 0 {
+		return string(quoted[1 : len(quoted)-1])
+	}
+	content, _ := jsontext.AppendUnquote(nil, quoted)
+	return string(content)
 }
 
 // value reads a value that is depth levels below the outermost one.
 func (j *jsonReader) value(depth int) (Value, error) {
-	if depth > MaxDepth {
-		return Value{}, j.wrap(errTooDeep)
-	}
-	switch c := j.peek(); {
-	case c == '{':
-		return j.object(depth)
-	case c == '[':
-		return j.array(depth)
-	case c == '"':
-		s, err := j.text()
-		if err == nil && len(s) > MaxValueBytes {
-			err = j.wrap(checkLeafSize(len(s)))
-		}
-		return StringValue(s), err
-	case c == '-' || c >= '0' && c <= '9':
-		return j.number()
-	default:
-		return j.literal()
-	}
-}
-
-// literal reads null, true or false.
-func (j *jsonReader) literal() (Value, error) {
-	end := j.at
-	for end < len(j.src) && j.src[end] >= 'a' && j.src[end] <= 'z' {
-		end++
-	}
-	var v Value
-	switch string(j.src[j.at:end]) {
-	case "null":
-	case "true":
-		v = BoolValue(true)
-	case "false":
-		v = BoolValue(false)
-	default:
-		return Value{}, j.errorf("expected a value")
-	}
-	j.at = end
-	return v, nil
-}
-
-// number consumes all bytes that can occur in a number before validating them, so that an error
-// quotes the whole token.
-func (j *jsonReader) number() (Value, error) {
-	end := j.at
-	for end < len(j.src) && strings.IndexByte("+-.eE0123456789", j.src[end]) >= 0 {
-		end++
-	}
-	v, err := j.rules.number(string(j.src[j.at:end]))
+	kind, text, err := j.next()
 	if err != nil {
-		return Value{}, j.wrap(err)
+		return Value{}, err
 	}
-	j.at = end
-	return v, nil
+	end := j.offset()
+	start := end - len(text)
+	if depth > MaxDepth {
+		return Value{}, errorAt(start, errTooDeep)
+	}
+	switch {
+	case kind == '{':
+		return j.object(depth)
+	case kind == '[':
+		return j.array(depth)
+	case kind == '"':
+		s := unquote(text)
+		return StringValue(s), errorAt(end, checkLeafSize(len(s)))
+	case kind == '0':
+		// The decoder sees three numbers in 007. The error is to quote the whole text.
+		v, err := j.rules.number(string(j.src[start:skipAny(j.src, end, numberBytes)]))
+		return v, errorAt(start, err)
+	case end < len(j.src) && j.src[end] >= 'a' && j.src[end] <= 'z':
+		// The decoder ends a literal in the middle of a word, so the text of a query could have "trueand" for "true and".
+		return Value{}, invalidJSON(start, "expected a value")
+	case kind == 'n':
+		return Value{}, nil
+	}
+	return BoolValue(kind == 't'), nil
 }
 
-// array reads an array. The caller has peeked at the bracket and checked depth.
+// array reads an array after its opening bracket.
 func (j *jsonReader) array(depth int) (Value, error) {
 	var elements []Value
-	err := j.list(']', func() error {
+	for j.decoder.PeekKind() != ']' {
 		v, err := j.value(depth + 1)
+		if err != nil {
+			return Value{}, err
+		}
 		if len(elements) == cap(elements) {
 			// append's smaller steps would leave five times the size of a long array in holes of the heap.
 			elements = slices.Grow(elements, len(elements))
 		}
 		elements = append(elements, v)
-		return err
-	})
+	}
+	_, _, err := j.next()
 	return arrayOf(elements), err
 }
 
-// object reads an object. The caller has peeked at the brace and checked depth. Sorting the members
-// makes duplicate keys adjacent.
+// object reads an object after its opening brace. Sorting the members makes duplicate keys adjacent.
 func (j *jsonReader) object(depth int) (Value, error) {
 	var members []member
 	// The strings of a special form are not stored, so they count towards neither size nor depth.
 	// unchecked is the length of the longest string that may belong to one, or -1.
 	unchecked := -1
-	err := j.list('}', func() error {
-		if j.peek() != '"' {
-			return j.errorf("expected a key in double quotes")
-		}
-		key, err := j.text()
+	for {
+		kind, text, err := j.next()
 		if err != nil {
-			return err
+			return Value{}, err
 		}
-		if j.peek() != ':' {
-			return j.errorf("expected a colon after the key %q", key)
+		if kind == '}' {
+			break
 		}
-		j.at++
-		if (key == mapKey || key == bytesContent || key == linkContent) && j.peek() == '"' {
-			s, err := j.text()
-			members = append(members, member{key, StringValue(s)})
-			unchecked = max(unchecked, len(s))
-			return err
+		m := member{key: unquote(text)}
+		if (m.key == mapKey || m.key == bytesContent || m.key == linkContent) && j.decoder.PeekKind() == '"' {
+			_, text, err = j.next()
+			if err == nil {
+				m.value = StringValue(unquote(text))
+				unchecked = max(unchecked, len(m.value.Str()))
+			}
+		} else {
+			m.value, err = j.value(depth + 1)
 		}
-		v, err := j.value(depth + 1)
-		members = append(members, member{key, v})
-		return err
-	})
-	if err != nil {
-		return Value{}, err
+		if err != nil {
+			return Value{}, err
+		}
+		members = append(members, m)
 	}
 	sortMembers(members)
 	v, err := j.rules.object(members)
 	if err == nil && unchecked >= 0 && v.Kind() == Object {
-		if err = checkLeafSize(unchecked); depth >= MaxDepth {
+		err = checkLeafSize(unchecked)
+		if depth >= MaxDepth {
 			err = errTooDeep
 		}
 	}
-	if err != nil {
-		return Value{}, j.wrap(err)
-	}
-	return v, nil
+	return v, errorAt(j.offset(), err)
 }
 
-// list reads a bracket, parts separated by commas, and the closing bracket.
-func (j *jsonReader) list(closing byte, part func() error) error {
-	j.at++
-	if j.peek() == closing {
-		j.at++
-		return nil
+// syntaxError converts an error of the decoder. Outside strings, it says what must follow the last token, and
+// points to the start of the text that is there instead. Package textfile recognizes common mistakes at that offset.
+func (j *jsonReader) syntaxError(err error) error {
+	container, length := j.decoder.StackIndex(j.decoder.StackDepth())
+	separator, missing := "", ""
+	switch {
+	case container == '{' && length%2 == 1:
+		separator, missing = ":", "expected a colon after the key"
+	case container == '{' && length > 0:
+		separator, missing = ",", "expected a comma or '}'"
+	case container == '[' && length > 0:
+		separator, missing = ",", "expected a comma or ']'"
 	}
-	for {
-		if err := part(); err != nil {
-			return err
-		}
-		switch j.peek() {
-		case ',':
-			j.at++
-		case closing:
-			j.at++
-			return nil
-		default:
-			return j.errorf("expected a comma or %q", closing)
-		}
+	at := skipAny(j.src, j.offset(), jsonSpace)
+	if !bytes.HasPrefix(j.src[at:], []byte(separator)) {
+		return invalidJSON(at, missing)
 	}
-}
-
-// text reads a quoted string. The caller has peeked at the opening quote, and must check the
-// length, because keys and leaves have different limits.
-func (j *jsonReader) text() (string, error) {
-	j.at++
-	var b []byte
-	for start := j.at; j.at < len(j.src); {
-		switch c := j.src[j.at]; {
-		case c == '"':
-			b = append(b, j.src[start:j.at]...)
-			if !utf8.Valid(b) {
-				return "", j.errorf("string is not UTF-8")
-			}
-			j.at++
-			return string(b), nil
-		case c == '\\':
-			b = append(b, j.src[start:j.at]...)
-			r, err := j.escape()
-			if err != nil {
-				return "", err
-			}
-			b = utf8.AppendRune(b, r)
-			start = j.at
-		case c < ' ':
-			return "", j.errorf("control character %#02x in a string", c)
-		default:
-			j.at++
-		}
+	at = skipAny(j.src, at+len(separator), jsonSpace)
+	syntax, isSyntax := errors.AsType[*jsontext.SyntacticError](err)
+	inString := isSyntax && bytes.HasPrefix(j.src[at:], []byte(`"`))
+	switch {
+	case inString && errors.Is(err, io.ErrUnexpectedEOF):
+		return invalidJSON(len(j.src), "unterminated string")
+	case inString:
+		return invalidJSON(j.start+int(syntax.ByteOffset), syntax.Err.Error())
+	case container == '{' && length%2 == 0:
+		return invalidJSON(at, "expected a key in double quotes")
+	case skipAny(j.src, at, "-0123456789") > at:
+		return errorAt(at, errMalformedNumber(string(j.src[at:skipAny(j.src, at, numberBytes)])))
 	}
-	return "", j.errorf("unterminated string")
-}
-
-// escapes holds pairs of bytes: an escape character and the byte that it denotes.
-const escapes = "\"\"\\\\//b\bf\fn\nr\rt\t"
-
-// escape reads an escape sequence.
-func (j *jsonReader) escape() (rune, error) {
-	if j.at+1 >= len(j.src) {
-		return 0, j.errorf("unterminated string")
-	}
-	c := j.src[j.at+1]
-	if c == 'u' {
-		return j.unicode()
-	}
-	for i := 0; i < len(escapes); i += 2 {
-		if escapes[i] == c {
-			j.at += 2
-			return rune(escapes[i+1]), nil
-		}
-	}
-	return 0, j.errorf("unknown escape sequence")
-}
-
-// unicode reads one \uXXXX escape or a surrogate pair. An unpaired surrogate is an error, because
-// UTF-8 cannot represent it.
-func (j *jsonReader) unicode() (rune, error) {
-	high, err := j.hex()
-	if err != nil || !utf16.IsSurrogate(high) {
-		return high, err
-	}
-	low, err := j.hex()
-	if err != nil {
-		return 0, err
-	}
-	r := utf16.DecodeRune(high, low)
-	if r == utf8.RuneError {
-		return 0, j.errorf("unpaired UTF-16 surrogate")
-	}
-	return r, nil
-}
-
-// hex reads one \uXXXX escape. ParseUint with base 16 rejects signs and underscores.
-func (j *jsonReader) hex() (rune, error) {
-	if len(j.src)-j.at < 6 || j.src[j.at] != '\\' || j.src[j.at+1] != 'u' {
-		return 0, j.errorf("expected \\u and four hexadecimal digits")
-	}
-	n, err := strconv.ParseUint(string(j.src[j.at+2:j.at+6]), 16, 16)
-	if err != nil {
-		return 0, j.errorf("expected four hexadecimal digits")
-	}
-	j.at += 6
-	return rune(n), nil
+	return invalidJSON(at, "expected a value")
 }
 
 var errLinkForm = fmt.Errorf("key %q is reserved, and only a tree.Path or a tree.Value makes a link: %w", mapKey, ErrInvalid)
@@ -308,11 +260,11 @@ var errLinkForm = fmt.Errorf("key %q is reserved, and only a tree.Path or a tree
 func (r rules) parseSpecial(members []member) (Value, error) {
 	object := objectOf(members)
 	form, _ := object.Get(mapKey)
-	bytes, _ := object.Get(bytesContent)
+	encoded, _ := object.Get(bytesContent)
 	link, _ := object.Get(linkContent)
 	switch {
-	case len(members) == 2 && form.Str() == bytesForm && bytes.Kind() == String:
-		return parseBytes(bytes.Str())
+	case len(members) == 2 && form.Str() == bytesForm && encoded.Kind() == String:
+		return parseBytes(encoded.Str())
 	case len(members) == 2 && form.Str() == linkForm && link.Kind() == String:
 		if r.noLinks {
 			return Value{}, errLinkForm

@@ -120,6 +120,57 @@ func TestParseJSONErrors(t *testing.T) {
 	}
 }
 
+// Replicas that were built with different versions of Go must agree on which texts are JSON, and on their values.
+// The table has the inputs on which parsers differ. No row may change without a new feature level.
+func TestAcceptedJSONDoesNotDependOnTheGoVersion(t *testing.T) {
+	for text, want := range map[string]Value{
+		`"\u0000"`:                   StringValue("\x00"),
+		"\"\x7f\u0080\u2028\u2029\"": StringValue("\x7f\u0080\u2028\u2029"),
+		"\"\ufeff\ufffd\"":           StringValue("\ufeff\ufffd"),
+		`"\ufeff\uFFFD"`:             StringValue("\ufeff\ufffd"),
+		// I-JSON (RFC 7493) forbids these noncharacters.
+		"\"\ufdd0\ufffe\uffff\U0010ffff\"": StringValue("\ufdd0\ufffe\uffff\U0010ffff"),
+		`"\ufdd0\ufffe\uffff\uDBFF\udfff"`: StringValue("\ufdd0\ufffe\uffff\U0010ffff"),
+		`"\ud7ff\ue000\ud800\udc00"`:       StringValue("\ud7ff\ue000\U00010000"),
+		`"\\u0041\/"`:                      StringValue(`\u0041/`),
+		`9007199254740993`:                 IntValue(1<<53 + 1),
+		`1E+0002`:                          FloatValue(100),
+		`0e999999999999999999999`:          FloatValue(0),
+		`5e-324`:                           FloatValue(math.SmallestNonzeroFloat64),
+		`1.7976931348623157e308`:           FloatValue(math.MaxFloat64),
+		"1." + strings.Repeat("0", 5000):   FloatValue(1),
+		" \t\r\nnull \t\r\n":               {},
+		`{"a":1,"A":2,"":3}`:               ObjectValue(map[string]Value{"a": IntValue(1), "A": IntValue(2), "": IntValue(3)}),
+	} {
+		got, err := ParseJSON([]byte(text))
+		if err != nil || !bytes.Equal(AppendValue(nil, got), AppendValue(nil, want)) {
+			t.Errorf("%.40q: got %v, %v, want %v", text, got, err, want)
+		}
+	}
+	for _, text := range []string{
+		"\ufeff1", "\u00a01", "\f1", "\v1", "\u20281", "1\u0085", "\x1e1",
+		"-01", "00", "1.e2", "-.5", "1e", "1_000", "1.5.2", "1-2", "--1", "-Infinity", "\uff11", "1.8e308",
+		"nul", "truefalse", "undefined", "'a'", "[,]", "[,1]", "[1,,2]", "[1:2]", "[}", "{]", "{,}", "{1:2}", "{[]:1}", `{"a"}`, `{"a":}`, `{"a",1}`, ",1", ":1",
+		"\"\t\"", "\"\x1f\"", `"\a"`, `"\v"`, `"\0"`, `"\'"`, `"\x41"`, `"\U00000041"`, `"\u{41}"`, `"\u041"`, "\"\\\n\"",
+		`"\ud800\u0041"`, `"\ud800\ud800"`, `"\udc00\ud800"`, `"\ud800\\udc00"`, `{"\ud800":1}`,
+		"\"\xc0\x80\"", "\"\xed\xa0\x80\"", "\"\xf4\x90\x80\x80\"", "\"\xe2\x82\"", "\"\xc3\\u00a9\"", "{\"\xff\":1}",
+	} {
+		got, err := ParseJSON([]byte(text))
+		if !errors.Is(err, ErrInvalid) {
+			t.Errorf("%q: got %v, %v, want ErrInvalid", text, got, err)
+		}
+	}
+}
+
+func TestLiteralInQueryTextEndsAtAWordBoundary(t *testing.T) {
+	for text, valid := range map[string]bool{"a[b = true and c = 1]": true, "a[b = trueand c = 1]": false} {
+		_, err := ParseQueryText(text)
+		if (err == nil) != valid {
+			t.Errorf("%s: got error %v", text, err)
+		}
+	}
+}
+
 func TestParseJSONLimits(t *testing.T) {
 	for _, text := range []string{
 		strings.Repeat("[", MaxDepth) + "null" + strings.Repeat("]", MaxDepth),
@@ -132,6 +183,16 @@ func TestParseJSONLimits(t *testing.T) {
 
 func TestParseJSONErrorPosition(t *testing.T) {
 	for text, want := range map[string]string{
+		`[1, ]`:                                 "json byte 4: expected a value: invalid",
+		`[nope]`:                                "json byte 1: expected a value: invalid",
+		`[1 2]`:                                 "json byte 3: expected a comma or ']': invalid",
+		`{"a": 1 "b": 2}`:                       "json byte 8: expected a comma or '}': invalid",
+		`{"a": 1, }`:                            "json byte 9: expected a key in double quotes: invalid",
+		`{"a" 1}`:                               "json byte 5: expected a colon after the key: invalid",
+		`[007]`:                                 `json byte 1: malformed number "007": invalid`,
+		`[1.]`:                                  `json byte 1: malformed number "1.": invalid`,
+		`["a`:                                   "json byte 3: unterminated string: invalid",
+		`1 2`:                                   "json byte 2: unexpected data after the value: invalid",
 		`{"a": [1, 2, x]}`:                      "json byte 13: expected a value: invalid",
 		`{"a": {"_": "$ref", "path": "b c.d"}}`: `json byte 36: link: path byte 0: key "b c" must be quoted: invalid`,
 	} {

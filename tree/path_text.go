@@ -104,11 +104,11 @@ func (p *Path) UnmarshalJSON(data []byte) (err error) {
 // JSON strings, so any JSON library can quote them.
 func parseKey(text string, at int) (key string, end int, err error) {
 	if at < len(text) && text[at] == '"' {
-		j := jsonReader{src: []byte(text), at: at}
-		if key, err = j.text(); err != nil {
+		quoted, end, err := strictRules.parseJSONAt([]byte(text), at, 0)
+		if err != nil {
 			return "", 0, fmt.Errorf("path: %w", err)
 		}
-		return key, j.at, nil
+		return quoted.Str(), end, nil
 	}
 	end = len(text)
 	if dot := strings.IndexByte(text[at:], '.'); dot >= 0 {

@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -10,7 +11,7 @@ import (
 // end of the text, so that parsing stops.
 type textReader struct {
 	text    string
-	src     []byte // text as bytes, for jsonReader
+	src     []byte // text as bytes, for parseJSONAt
 	at      int    // read offset in text
 	nesting int
 	err     error
@@ -106,13 +107,11 @@ func (r *textReader) acceptWord(word string) bool {
 // value reads a JSON value.
 func (r *textReader) value() Value {
 	r.peek()
-	j := jsonReader{src: r.src, at: r.at}
-	v, err := j.value(0)
-	if r.at = j.at; err != nil {
-		if located, ok := err.(*JSONError); ok {
-			err = located.Err // fail adds the position, as a column
-		}
-		r.fail(j.at, fmt.Errorf("expected a JSON value (strings need double quotes): %w", err))
+	v, end, err := strictRules.parseJSONAt(r.src, r.at, 0)
+	r.at = end
+	located, failed := errors.AsType[*JSONError](err)
+	if failed { // fail adds the position, as a column
+		r.fail(located.Offset, fmt.Errorf("expected a JSON value (strings need double quotes): %w", located.Err))
 	}
 	return v
 }
