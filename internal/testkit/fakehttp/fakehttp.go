@@ -1,5 +1,8 @@
 // Package fakehttp provides HTTP transports without sockets, for tests in virtual
 // time. Only test files import it.
+//
+// The in-memory network of httptest.NewTestServer cannot replace it. Its connections buffer without
+// a limit, so a slow reader never blocks a handler, and it cannot fail a single request as a [Func] does.
 package fakehttp
 
 import (
