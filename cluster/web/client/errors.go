@@ -82,7 +82,8 @@ func argumentError(err error) error {
 // response with a lower status means that the request did not reach the node.
 func readProblem(base string, r request, response *http.Response, body []byte) error {
 	var p api.Problem
-	if json.Unmarshal(body, &p) == nil && p.Code != "" {
+	err := json.Unmarshal(body, &p)
+	if err == nil && p.Code != "" && (response.StatusCode < http.StatusInternalServerError || isNodeFailure(&p, response.StatusCode)) {
 		return &p
 	}
 	if bytes.Contains(body, []byte("HTTP request to an HTTPS server")) { // net/http's message
@@ -96,7 +97,7 @@ func readProblem(base string, r request, response *http.Response, body []byte) e
 	case http.StatusRequestURITooLong:
 		return fmt.Errorf("%w: a proxy at %s returned %s: raise its limit on URLs (large_client_header_buffers in nginx)", ErrTooLarge, base, response.Status)
 	}
-	err := fmt.Errorf("returned %s, which is not a gstate response", response.Status)
+	err = fmt.Errorf("returned %s, which is not a gstate response", response.Status)
 	if response.StatusCode >= http.StatusInternalServerError {
 		return &lostError{base: base, write: r.write, err: err}
 	}
@@ -112,6 +113,18 @@ func readProblem(base string, r request, response *http.Response, body []byte) e
 		return fmt.Errorf("%s %w: if a service mounts the API below a prefix such as /admin, the address must end with that prefix", base, err)
 	}
 	return fmt.Errorf("%s %w", base, err)
+}
+
+// isNodeFailure reports whether p, the body of a response with a status of 5xx, is a node's. Gateways and middleware
+// have JSON errors with a field "code" too, and send them for a write that the node may have applied.
+func isNodeFailure(p *api.Problem, status int) bool {
+	switch p.Code {
+	case api.CodeOutcomeUnknown:
+		return true
+	case api.CodeInternal, api.CodeNoLeader, api.CodeNotReady, api.CodeClosed, api.CodeTimeout, api.CodeQuota:
+		return p.Status == status
+	}
+	return false
 }
 
 // dialError is an ErrNotSent for the node at base.

@@ -225,6 +225,9 @@ func TestErrorNamesTheOnlyAttemptThatMayApply(t *testing.T) {
 					time.Sleep(5 * time.Second)
 					body = test.first
 				}
+				if body == busy {
+					status = http.StatusTooManyRequests
+				}
 				return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
 			})})
 			_, err := nodes.Put(t.Context(), tree.Path{"a"}, 1)

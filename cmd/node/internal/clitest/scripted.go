@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 )
@@ -42,7 +43,7 @@ func RespondWith(t *testing.T, status int, body string) *Scripted {
 // RejectWith starts a fake node that rejects every request with an API error code.
 func RejectWith(t *testing.T, status int, code, detail string) *Scripted {
 	t.Helper()
-	return RespondWith(t, status, `{"type":"about:blank","title":"Refused","code":"`+code+`","detail":"`+detail+`"}`)
+	return RespondWith(t, status, `{"type":"about:blank","title":"Refused","status":`+strconv.Itoa(status)+`,"code":"`+code+`","detail":"`+detail+`"}`)
 }
 
 // Script starts a fake node that records each request and passes it to handle.

@@ -21,7 +21,7 @@ func streaming(t *testing.T, texts ...string) *clitest.Scripted {
 		n := int(next.Add(1)) - 1
 		if n >= len(texts) {
 			w.WriteHeader(http.StatusServiceUnavailable)
-			io.WriteString(w, `{"code":"closed","detail":"node is closed"}`)
+			io.WriteString(w, `{"status":503,"code":"closed","detail":"node is closed"}`)
 			return
 		}
 		w.Header().Set("Content-Type", "text/event-stream")

@@ -81,7 +81,7 @@ func (m *fakeCluster) serve(id string, w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.Method == http.MethodPatch && m.faults.updateProblem != "":
 		w.WriteHeader(http.StatusServiceUnavailable)
-		fmt.Fprintf(w, `{"code":%q}`, m.faults.updateProblem)
+		fmt.Fprintf(w, `{"status":503,"code":%q}`, m.faults.updateProblem)
 	case r.URL.Path == "/v1/status" && time.Now().Before(m.faults.electing):
 		fmt.Fprintf(w, `{"id":%q}`, id)
 	case r.URL.Path == "/v1/status":

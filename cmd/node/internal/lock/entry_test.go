@@ -31,7 +31,7 @@ type refreshing []struct {
 
 func TestLeaseExpiresLocallyFirst(t *testing.T) {
 	const ok = `{"revision":9,"else":false,"results":[null]}`
-	noLeader := `{"code":"no_leader","detail":"no leader is known"}`
+	noLeader := `{"status":503,"code":"no_leader","detail":"no leader is known"}`
 	seconds := func(times ...float64) (durations []time.Duration) {
 		for _, t := range times {
 			durations = append(durations, time.Duration(t*float64(time.Second)))

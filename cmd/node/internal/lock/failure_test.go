@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -33,7 +34,7 @@ func isRefresh(r *http.Request) bool {
 // refuse responds with an API error code.
 func refuse(w http.ResponseWriter, status int, code string) {
 	w.WriteHeader(status)
-	io.WriteString(w, `{"code":"`+code+`","detail":"`+code+` on purpose","write":"2048-17"}`)
+	io.WriteString(w, `{"status":`+strconv.Itoa(status)+`,"code":"`+code+`","detail":"`+code+` on purpose","write":"2048-17"}`)
 }
 
 // arrives waits for a notification from a test server.
