@@ -141,9 +141,12 @@ func TestFailedWriteSaysWhetherAnythingWasWritten(t *testing.T) {
 	v.run(`{ const real = fetch; window.fetch = async (url, options) =>
 		options?.method === 'POST' && !/query|dry-run/.test(url) ? new Response(window.failure, { status: 504 }) : real(url, options) }`)
 	for _, test := range []struct{ body, want string }{
-		{`{"code": "timeout", "detail": "context deadline exceeded"}`, "Nothing was written. The cluster did not respond in time"},
-		{`{"code": "outcome_unknown", "detail": "context deadline exceeded"}`, "may have been written. Check whether it took effect before you repeat it. Reason"},
-		{`{"code": "no_leader", "detail": "no leader"}`, "Nothing was written. Reason: no leader"},
+		{`{"status": 504, "code": "timeout", "detail": "context deadline exceeded"}`, "Nothing was written. The cluster did not respond in time"},
+		{`{"status": 504, "code": "outcome_unknown", "detail": "context deadline exceeded"}`, "may have been written. Check whether it took effect before you repeat it. Reason"},
+		{`{"status": 504, "code": "no_leader", "detail": "no leader"}`, "Nothing was written. Reason: no leader"},
+		{`{"code": "timeout"}`, "may have been written"},
+		{`{"status": 504, "code": "timeout", "detail": "again"}`, "Nothing was written"},
+		{`{"status": 504, "code": "UPSTREAM_TIMEOUT"}`, "may have been written"},
 		{`<h1>Gateway Timeout</h1>`, "may have been written. Check whether it took effect before you repeat it. The node did not respond"},
 	} {
 		v.run(fmt.Sprintf(`void (window.failure = %q)`, test.body))
@@ -157,7 +160,7 @@ func TestFailedWriteSaysWhetherAnythingWasWritten(t *testing.T) {
 		v.push("#recipe", "Pause")
 		v.see("#recipe .outcome", test.want)
 	}
-	v.run(`void (window.failure = '{"code": "timeout", "detail": "context deadline exceeded"}')`)
+	v.run(`void (window.failure = '{"status": 504, "code": "timeout", "detail": "context deadline exceeded"}')`)
 	v.push("#recipe", "Waiting")
 	v.push("#recipe", "Purge")
 	v.answer("yes")

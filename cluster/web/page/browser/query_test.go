@@ -50,7 +50,7 @@ func TestQueryShowsALargeResult(t *testing.T) {
 func TestQueryOutlastsATemporaryRefusal(t *testing.T) {
 	node := embedWith(t, map[string]any{"motd": "hello"})
 	url, browser := serveWritable(t, node), openBrowser(t)
-	for _, body := range []string{"a proxy's page", `{"code":"busy"}`, `{"code":"not_ready"}`, `{"code":"closed"}`, `{"code":"timeout"}`} {
+	for _, body := range []string{"a proxy's page", `{"code":"busy"}`, `{"status":503,"code":"not_ready"}`, `{"status":503,"code":"closed"}`, `{"status":503,"code":"timeout"}`} {
 		v := openWindow(t, browser, url)
 		v.awaitLive()
 		v.run(fmt.Sprintf(`{

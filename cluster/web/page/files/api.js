@@ -29,12 +29,17 @@ export function through(url) {
 // A browser has few connections to a node: a page that nobody sees leaves them to others.
 document.addEventListener('visibilitychange', () => document.hidden && hangUp());
 
+const nodeFailures = new Set(['internal', 'no_leader', 'not_ready', 'closed', 'timeout', 'outcome_unknown', 'quota']);
+
+/** A gateway's JSON error can have a code too, and the node may have applied the write. */
+const isGatewayFailure = (body, status) => status >= 500 && !(body.status === status && nodeFailures.has(body.code));
+
 /** Problem is the answer of a node that refuses. */
 export class Problem extends Error {
   constructor(body, status) {
     super(body.detail);
     this.status = status;
-    this.code = body.code;
+    this.code = isGatewayFailure(body, status) ? undefined : body.code;
     this.retryAfter = body.retry_after;
   }
 }
