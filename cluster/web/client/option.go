@@ -115,6 +115,7 @@ func Idempotent() Option { return func(r *request) { r.write = false } }
 
 // IdempotencyKey replaces the random key of a write, so that the caller can repeat the write
 // later, or from another process, and get the first result. Every method takes it.
+// The cluster keeps a key for one to two days, within the limits in docs/limits.md. After that, the key counts as a new one.
 func IdempotencyKey(key string) Option { return func(r *request) { r.key = key } }
 
 // MaxWait makes [Client.Acquire] fail with [ErrLocked] if its turn has not come after d. With 0
