@@ -60,7 +60,8 @@
 // Once a database has had a feed or a replicator, _local._known.DATABASE has a copy of each document's
 // revision history. A copy is two items, and takes about 55 bytes, plus the ID and 33 bytes for each revision.
 // A feed writes the missing copies and tombstones before it responds, about 600 in each write. Without a
-// quorum or at a limit, it waits at most 6 s, and leaves them to a later feed.
+// quorum or at a limit, it waits at most 6 s, and leaves them to a later feed. A request for a document's
+// revisions, as replicators send it, then writes the missing copy of that document, and fails if it cannot.
 //
 // If a device resolves a conflict by deleting the cluster's branch, or revives a deleted document with an
 // offline edit, the cluster keeps the deletion as another leaf of the revision tree. That leaf replicates, and

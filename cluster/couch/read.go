@@ -66,7 +66,7 @@ func (c *call) clientHas(revision string) bool {
 	return false
 }
 
-// find returns the document with the given ID. If storeHistory is set, it first stores a derived history, so
+// find returns the document with the given ID. If storeHistory is set, it first stores the history and its copy, so
 // that later revisions descend from the one the client sees.
 func (h *handler) find(c *call, id string, storeHistory bool) (document, error) {
 	t, err := h.node.ReadAt(c.ctx, 0)
@@ -74,10 +74,10 @@ func (h *handler) find(c *call, id string, storeHistory bool) (document, error) 
 		return document{}, err
 	}
 	found := c.db.get(t, id)
-	if !storeHistory || found.recorded || !found.item.Exists() {
+	if !storeHistory || !found.needsRecord() {
 		return found, nil
 	}
-	if err := h.write(c.ctx, c.db, []update{record(id)})[0].err; err != nil {
+	if err := h.write(c.ctx, c.db, []update{c.db.record(id)})[0].err; err != nil {
 		return document{}, err
 	}
 	t, err = h.node.ReadAt(c.ctx, 0)
@@ -132,7 +132,7 @@ func (h *handler) bulkGet(c *call) error {
 	var records []update
 	for _, wanted := range body.Docs {
 		if c.db.checkID(wanted.ID) == nil {
-			records = append(records, record(wanted.ID))
+			records = append(records, c.db.record(wanted.ID))
 		}
 	}
 	for _, made := range h.write(c.ctx, c.db, records) {

@@ -456,12 +456,20 @@ func (d database) sortReplicated(t *tree.Tree, docs []bulkDocument) {
 	})
 }
 
-// record returns the update that stores the derived history of a document changed outside this package.
-// It must precede replication, so that later revisions descend from the replicated one.
-func record(id string) update {
+// needsRecord reports whether a replicator must not get the document yet, because its history is derived or has no copy.
+func (d document) needsRecord() bool {
+	return d.item.Exists() && (!d.recorded || !d.copy.has(d.history))
+}
+
+// record returns the update that stores a document's derived history, or the copy that a feed could not write.
+// It must precede replication, so that later revisions and a service's deletion descend from the replicated revision.
+func (d database) record(id string) update {
 	return update{id: id, size: historyBytes, replicates: true, decide: func(found document) (nextState, error) {
-		if found.recorded || !found.item.Exists() {
+		switch {
+		case !found.needsRecord():
 			return nextState{}, nil
+		case found.recorded:
+			return nextState{effect: copied, copy: d.newCopy(found)}, nil
 		}
 		return nextState{history: found.history, effect: contentUnchanged}, nil
 	}}
