@@ -84,7 +84,7 @@ func (t *Encoder) Frame(e cluster.Event) jsonwrite.Content {
 	case t.Resumed && isOnlySynced(e):
 		return Mark(api.EventSynced, e.Revision, true, expiriesOf(e))
 	case t.OnlyChildren:
-		children, held := t.View.children(e, before, t.Path)
+		children, held := t.children(e, before)
 		t.Held = held
 		return Event(e, children, nil)
 	}
@@ -94,17 +94,42 @@ func (t *Encoder) Frame(e cluster.Event) jsonwrite.Content {
 	case t.OnlyRevisions:
 	case t.OnlyChanges && !e.Reset && (t.Resumed || t.sentResult): // the client has a result to apply the changes to
 	case t.Deltas && !e.Reset && existed && e.Exists:
-		steps = t.View.steps(e, before)
+		steps = t.steps(e, before)
 		t.sentResult, result = true, shorter(steps, ResultOf(e))
 	default:
 		t.sentResult, result = true, resultField(ResultOf(e))
 	}
 	var changes []tree.Delta
 	if t.Changes || t.OnlyChanges {
-		changes = t.View.changes(e, before)
+		changes = t.changes(e, before)
 	}
 	t.Held = changesMemory(changes, steps)
 	return Event(e, result, changes)
+}
+
+// children returns the field "children" of e, and the memory that it holds. before is the Value of the previous event.
+func (t *Encoder) children(e cluster.Event, before tree.Value) (_ jsonwrite.Content, held int64) {
+	if t.View != nil {
+		return t.View.children(e, before, t.Path)
+	}
+	children := childChangesOf(e, t.Path)
+	return children.write, children.memory()
+}
+
+// steps returns the patch from the previous event, whose Value is before, to e.
+func (t *Encoder) steps(e cluster.Event, before tree.Value) []step {
+	if t.View != nil {
+		return t.View.steps(e, before)
+	}
+	return stepsTo(e, before)
+}
+
+// changes returns the field "changes" of e. before is the Value of the previous event.
+func (t *Encoder) changes(e cluster.Event, before tree.Value) []tree.Delta {
+	if t.View != nil {
+		return t.View.changes(e, before)
+	}
+	return e.Changes()
 }
 
 // Event returns the frame of an event that reports a change. The argument result

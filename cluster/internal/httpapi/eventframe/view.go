@@ -10,44 +10,70 @@ import (
 
 // View makes the events of a feed depend only on the values of its query's results. The differences that
 // package tree computes also describe the items behind a result: the query's path, and the keys and the identity of
-// the records in a list. A nil View belongs to a watch of the API. A View is immutable.
+// the records in a list. A View is immutable.
+//
+// A watch of the API has a nil View, and sends the differences of package tree unchanged. Only the exported methods accept nil.
 type View struct {
 	// base is the request's parameter "path". Events address the result as if it were stored there.
 	base tree.Path
 	// depth is the length of the query's path.
-	depth int
-	// stored reports that the result is a whole stored value, which hides nothing below the query's path.
-	stored      bool
+	depth       int
+	mode        viewMode
 	collections *collections
 }
 
+// viewMode says how a View finds the differences between two events. It follows from the shape of the query.
+type viewMode int
+
+const (
+	// storedValue is for a query that reads a whole stored value. The result hides nothing below the query's path, so
+	// the View takes the differences of package tree, and only replaces that path.
+	storedValue viewMode = iota
+	// compareResults is for a shape that has no collection below its top. The View compares the children
+	// of two tree.Results, and does not build those that are unchanged.
+	compareResults
+	// compareValues is for a shape with nested collections. The View adds the missing ones to Event.Value, and
+	// compares the whole values.
+	compareValues
+)
+
+// NewView returns the View of a feed with the given query. Its events address the result as if it were stored at base.
 func NewView(query tree.Query, base tree.Path) *View {
 	shape := shapeOf(query)
-	return &View{base: base, depth: len(query.Path()), stored: shape == nil, collections: collectionsOf(shape, true)}
+	v := &View{base: base, depth: len(query.Path()), mode: compareResults, collections: collectionsOf(shape, true)}
+	switch {
+	case shape == nil:
+		v.mode = storedValue
+	case v.collections.nested():
+		v.mode = compareValues
+	}
+	return v
 }
 
-// NeedsValues reports whether the view works on Event.Value, because it changes more than the top of a result.
-func (v *View) NeedsValues() bool { return v != nil && v.collections.nested() }
+// NeedsValues reports whether the View reads Event.Value, which the caller must then have built.
+func (v *View) NeedsValues() bool { return v != nil && v.mode == compareValues }
 
 // Show returns e with its missing collections as empty ones, and whether the caller can see a change in it. before
-// is the Value of the previous event that show has returned.
+// is the Value of the previous event that Show has returned.
 func (v *View) Show(e cluster.Event, before tree.Value) (_ cluster.Event, visible bool) {
 	if v == nil || v.collections == nil {
 		return e, true
 	}
 	if !e.Exists && v.collections.hidesAbsence() {
 		e.Exists, e.Value = true, v.collections.empty
-	} else if v.NeedsValues() {
+	} else if v.mode == compareValues {
 		e.Value = v.collections.fill(e.Value)
 	}
 	now, previous := e.Results()
-	switch {
-	case e.Progress || e.Reset || previous == nil:
+	if e.Progress || e.Reset || previous == nil {
 		return e, true
-	case v.NeedsValues():
-		return e, !e.Value.Equal(before) || !v.collections.hidesAbsence() && now.Exists() != previous.Exists()
 	}
-	return e, now.Exists() == previous.Exists() || !v.isEmpty(now) || !v.isEmpty(previous)
+	existenceChanged := now.Exists() != previous.Exists()
+	if v.mode == compareValues {
+		return e, !e.Value.Equal(before) || existenceChanged && !v.collections.hidesAbsence()
+	}
+	// The only invisible change is between a missing collection and an empty one.
+	return e, !existenceChanged || !v.isEmpty(now) || !v.isEmpty(previous)
 }
 
 // isEmpty reports whether r is missing, or equal to the empty collection. It builds no large value.
@@ -62,31 +88,30 @@ func (v *View) isEmpty(r *tree.Result) bool {
 	return value.Equal(v.collections.empty)
 }
 
-// changes is like Event.Changes. before is the Value of the previous event.
+// changes is like Event.Changes, with paths below base. before is the Value of the previous event.
 func (v *View) changes(e cluster.Event, before tree.Value) []tree.Delta {
-	if v == nil {
-		return e.Changes()
+	if v.mode == storedValue {
+		return v.rebase(e.Changes(), v.depth)
 	}
-	var changes []tree.Delta
-	skip := 0
-	if v.stored {
-		changes, skip = e.Changes(), v.depth
-	} else {
-		changes, _ = v.differences(e, before)
-	}
+	differences, _ := v.differences(e, before)
+	return v.rebase(differences, 0)
+}
+
+// rebase replaces the first n keys of each change's path with base, in place.
+func (v *View) rebase(changes []tree.Delta, n int) []tree.Delta {
 	for i := range changes {
-		changes[i].Path = v.base.Child(changes[i].Path[skip:]...)
+		changes[i].Path = v.base.Child(changes[i].Path[n:]...)
 	}
 	return changes
 }
 
-// steps is like stepsTo.
+// steps returns the patch from the previous event, whose Value is before, to e.
 func (v *View) steps(e cluster.Event, before tree.Value) []step {
 	now, previous := e.Results()
-	if v == nil || v.stored || previous == nil {
+	if v.mode == storedValue || previous == nil {
 		return stepsTo(e, before)
 	}
-	if !v.NeedsValues() {
+	if v.mode == compareResults {
 		rows, aligned := tree.Internals.ListSplices(now, previous)
 		if aligned {
 			return splicePatch(rows)
@@ -106,10 +131,8 @@ func (v *View) steps(e cluster.Event, before tree.Value) []step {
 // children returns the field "children" of an event, and the memory that it holds. path is that of the query.
 func (v *View) children(e cluster.Event, before tree.Value, path tree.Path) (_ jsonwrite.Content, held int64) {
 	children := childChangesOf(e, path)
-	if v != nil {
-		children.parent, children.byKey = v.base, true
-	}
-	if !v.NeedsValues() {
+	children.parent, children.byKey = v.base, true
+	if v.mode != compareValues {
 		return children.write, children.memory()
 	}
 	if e.Reset {
@@ -132,9 +155,10 @@ func (v *View) differences(e cluster.Event, before tree.Value) (_ []tree.Delta, 
 		return nil, false
 	}
 	whole := tree.Delta{Old: before, New: e.Value, Was: previous.Exists() || v.collections.hidesAbsence(), Is: e.Exists}
-	if !v.NeedsValues() {
+	if v.mode != compareValues {
 		splices := now.Splices(previous)
-		if len(splices) != 1 || len(splices[0].Path) > 0 || splices[0].Elements { // both are lists, or both are objects
+		replaced := len(splices) == 1 && len(splices[0].Path) == 0 && !splices[0].Elements
+		if !replaced { // both are lists, or both are objects
 			return childDeltas(previous, now), v.collections != nil && v.collections.empty.Kind() == tree.Array
 		}
 		if splices[0].Was {
@@ -144,7 +168,8 @@ func (v *View) differences(e cluster.Event, before tree.Value) (_ []tree.Delta, 
 			whole.New = splices[0].New
 		}
 	}
-	if kind := whole.New.Kind(); kind == whole.Old.Kind() && (kind == tree.Object || kind == tree.Array) {
+	kind := whole.New.Kind()
+	if kind == whole.Old.Kind() && (kind == tree.Object || kind == tree.Array) {
 		return changedChildren(whole.Old, whole.New), kind == tree.Array
 	}
 	return []tree.Delta{whole}, false

@@ -42,7 +42,7 @@ func (t *ViewsEncoder) NeedsValues() []bool {
 	return values
 }
 
-// Show applies View.show to events in place, and sets Progress in each that shows no change. It reports
+// Show applies View.Show to events in place, and sets Progress in each that shows no change. It reports
 // whether the caller must get an event.
 func (t *ViewsEncoder) Show(head cluster.Event, events []cluster.Event) (visible bool) {
 	for i, e := range events {
