@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"net/http"
 	"slices"
@@ -15,7 +16,6 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/permit"
-	"example.com/gstate/cluster/internal/httpapi/strictjson"
 	"example.com/gstate/tree"
 )
 
@@ -89,11 +89,18 @@ func readError(err error) error {
 
 // decode parses a single JSON value, preserving the precision of numbers.
 func decode(text []byte, dst any) error {
-	r := strictjson.NewReader(text, func(_ int64, err error) error { return badRequest("invalid UTF-8 JSON: %v", err) })
-	if err := r.Decode(dst); err != nil {
-		return err
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	err := decoder.Decode(dst)
+	switch {
+	case err == io.EOF:
+		return badRequest("invalid UTF-8 JSON: %v", io.ErrUnexpectedEOF)
+	case err != nil:
+		return badRequest("invalid UTF-8 JSON: %v", err)
+	case len(bytes.TrimLeft(text[decoder.InputOffset():], " \t\r\n")) > 0:
+		return badRequest("invalid UTF-8 JSON: unexpected data after the value")
 	}
-	return r.End("value")
+	return nil
 }
 
 // clientDocument is a document received from a client.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"regexp"
@@ -194,11 +195,11 @@ func (r reader) grants(text string) ([]grant, error) {
 	if err != nil {
 		return nil, err
 	}
-	return oneOrList(r, func(value json.Token) (grant, error) { return parseGrant(path, value) })
+	return oneOrList(r, func(value jsontext.Token) (grant, error) { return parseGrant(path, value) })
 }
 
-func parseGrant(path tree.Path, value json.Token) (grant, error) {
-	text, _ := value.(string)
+func parseGrant(path tree.Path, value jsontext.Token) (grant, error) {
+	text := stringOf(value)
 	if text == "" {
 		return grant{}, errNoText
 	}
@@ -214,7 +215,7 @@ func parseGrant(path tree.Path, value json.Token) (grant, error) {
 
 // oneOrList reads a value or a list of values. The list may be empty, because an error would keep the
 // previous policy in effect, and with it the token or permission that was just removed. The result is not nil then.
-func oneOrList[T any](r reader, parse func(json.Token) (T, error)) ([]T, error) {
+func oneOrList[T any](r reader, parse func(jsontext.Token) (T, error)) ([]T, error) {
 	values := []T{}
 	if r.skipNull() {
 		return values, nil
@@ -223,16 +224,16 @@ func oneOrList[T any](r reader, parse func(json.Token) (T, error)) ([]T, error) 
 	if err != nil {
 		return nil, err
 	}
-	if token != json.Delim('[') {
+	if token.Kind() != '[' {
 		value, err := parse(token)
 		return []T{value}, err
 	}
 	for {
 		token, err = r.Token()
-		if err != nil || token == json.Delim(']') {
+		if err != nil || token.Kind() == ']' {
 			return values, err
 		}
-		if token == nil {
+		if token.Kind() == 'n' {
 			continue
 		}
 		value, err := parse(token)
@@ -245,8 +246,8 @@ func oneOrList[T any](r reader, parse func(json.Token) (T, error)) ([]T, error) 
 
 // parseSum parses a token's hash. The error omits invalid input, which may be the token itself and must not be
 // logged.
-func parseSum(value json.Token) (sum Sum, _ error) {
-	text, _ := value.(string)
+func parseSum(value jsontext.Token) (sum Sum, _ error) {
+	text := stringOf(value)
 	if text == "" {
 		return sum, errNoText
 	}
@@ -257,10 +258,18 @@ func parseSum(value json.Token) (sum Sum, _ error) {
 	return sum, nil
 }
 
+// stringOf returns the content of a string, or "" for any other token.
+func stringOf(token jsontext.Token) string {
+	if token.Kind() != '"' {
+		return ""
+	}
+	return token.String()
+}
+
 func (r reader) text() (string, error) {
 	token, err := r.Token()
-	text, ok := token.(string)
-	if err == nil && (!ok || text == "") {
+	text := stringOf(token)
+	if err == nil && text == "" {
 		err = errNoText
 	}
 	return text, err

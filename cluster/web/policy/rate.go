@@ -23,7 +23,7 @@ func parseRequests(text string) (n int, ok bool) {
 
 func (r reader) rate() (count int, per time.Duration, err error) {
 	token, err := r.Token()
-	number, unit, _ := strings.Cut(fmt.Sprint(token), "/")
+	number, unit, _ := strings.Cut(token.String(), "/")
 	count, ok := parseRequests(number)
 	if per = rateUnits[unit]; err == nil && (!ok || per == 0) {
 		err = fmt.Errorf(`expected 1 to %d requests per s, m or h, such as "100/s"`, maxRequests)
@@ -34,7 +34,7 @@ func (r reader) rate() (count int, per time.Duration, err error) {
 // burst reads a number, which is a string if it was converted from YAML.
 func (r reader) burst() (int, error) {
 	token, err := r.Token()
-	burst, ok := parseRequests(fmt.Sprint(token))
+	burst, ok := parseRequests(token.String())
 	if err == nil && !ok {
 		err = fmt.Errorf("expected a number of requests from 1 to %d", maxRequests)
 	}

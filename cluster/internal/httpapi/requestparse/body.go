@@ -194,49 +194,22 @@ func NewBodyReader(input Span) BodyReader {
 // Object parses a body that is a single object with only the known fields.
 func Object(body []byte, known ...string) (Fields, error) {
 	r := NewBodyReader(Span{Text: body, Body: body})
-	read, err := r.fields(known)
+	read := Fields{}
+	err := r.fields(known, read)
 	if err == nil {
 		err = r.End("object")
 	}
 	return read, err
 }
 
-// fields reads an object with only the known fields.
-func (r BodyReader) fields(known []string) (Fields, error) {
-	read := Fields{}
-	return read, r.KnownFields(known, func(name string) error {
-		value, err := r.span()
-		read[name] = value
+// fields reads an object with only the known fields. It overwrites read, which the clauses of a long list share.
+func (r BodyReader) fields(known []string, read Fields) error {
+	clear(read)
+	return r.KnownFields(known, func(name string) error {
+		text, err := r.Raw()
+		read[name] = Span{text, r.input.Body, r.input.offset + int(r.Offset()) - len(text)}
 		return err
 	})
-}
-
-// span reads any value.
-func (r BodyReader) span() (Span, error) {
-	text, err := r.Raw()
-	return Span{text, r.input.Body, r.input.offset + int(r.Offset()) - len(text)}, err
-}
-
-// clause is like fields, but faster, for each of the thousands of objects in a list. It reports a syntax
-// error before any other error of the object. It overwrites read, and usually returns it.
-func (r BodyReader) clause(known []string, read Fields) (Fields, error) {
-	object, err := r.span()
-	if err != nil {
-		return nil, err
-	}
-	clear(read)
-	for member := range strictjson.Members(object.Text) {
-		i := slices.IndexFunc(known, func(name string) bool { return name == string(member.Name) })
-		if i < 0 || read.Has(known[i]) {
-			clear(read)
-			break
-		}
-		read[known[i]] = Span{object.Text[member.Start:member.End], object.Body, object.offset + member.Start}
-	}
-	if len(read) == 0 { // an error, or a name with an escape sequence
-		return NewBodyReader(object).fields(known)
-	}
-	return read, nil
 }
 
 // KnownFields is like Object, but accepts only the known fields.

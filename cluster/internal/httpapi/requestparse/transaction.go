@@ -53,12 +53,12 @@ func Transaction(ctx context.Context, body []byte) (transaction cluster.Transact
 // may reject a clause before it is parsed.
 func ReadClauses[T any](r BodyReader, what string, known Forms[T], admit func(Fields) error, into *[]T) error {
 	*into = []T{}
-	names, reused := known.names(), Fields{}
+	names, clause := known.names(), Fields{}
 	return r.Array(func() error {
 		if len(*into) == maxClauses {
 			return fmt.Errorf("%w: more than %d %ss", cluster.ErrTooLarge, maxClauses, what)
 		}
-		clause, err := r.clause(names, reused)
+		err := r.fields(names, clause)
 		if err == nil && admit != nil {
 			err = admit(clause)
 		}

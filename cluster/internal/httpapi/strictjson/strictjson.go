@@ -6,6 +6,7 @@ package strictjson
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +15,7 @@ import (
 // Reader reads one JSON document. After an error it must not be used again.
 type Reader struct {
 	text    []byte
-	decoder *json.Decoder
+	decoder *jsontext.Decoder
 	wrap    func(offset int64, err error) error
 }
 
@@ -22,34 +23,38 @@ type Reader struct {
 // through wrap, with the input offset, which for a syntax error is that of the rejected
 // byte. Truncated input is io.ErrUnexpectedEOF. Errors from callbacks are returned unchanged.
 func NewReader(text []byte, wrap func(offset int64, err error) error) Reader {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
+	// The decoder reads a bytes.Buffer without a copy. Whoever parses the text of Raw checks its names and strings.
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	return Reader{text, decoder, wrap}
 }
 
 // Offset returns the number of bytes consumed.
 func (r Reader) Offset() int64 { return r.decoder.InputOffset() }
 
-// Token reads the next token.
-func (r Reader) Token() (json.Token, error) {
-	token, err := r.decoder.Token()
+// Token reads the next token, which is valid until the next read.
+func (r Reader) Token() (jsontext.Token, error) {
+	token, err := r.decoder.ReadToken()
 	return token, r.fail(err)
 }
 
-// Decode reads the next value into v, with numbers as json.Number. It does not check
-// that value for duplicate names.
-func (r Reader) Decode(v any) error { return r.fail(r.decoder.Decode(v)) }
+// Raw reads the next value and returns its text, which is valid JSON and a part of the input. It does
+// not check that value for duplicate names.
+func (r Reader) Raw() ([]byte, error) {
+	value, err := r.decoder.ReadValue()
+	end := int(r.Offset())
+	return r.text[end-len(value) : end : end], r.fail(err)
+}
 
 // Object reads an object and rejects duplicate names. Each call of member must
 // consume the value of the given name.
 func (r Reader) Object(member func(name string) error) error {
 	seen := make(map[string]bool)
-	return r.list('{', "an object", func() error {
+	return r.list('{', '}', "an object", func() error {
 		token, err := r.Token()
 		if err != nil {
 			return err
 		}
-		name, _ := token.(string) // the decoder accepts nothing else here
+		name := token.String() // the decoder accepts only a string here
 		if seen[name] {
 			return r.fail(fmt.Errorf("%q appears twice", name))
 		}
@@ -59,25 +64,25 @@ func (r Reader) Object(member func(name string) error) error {
 }
 
 // Array reads an array. Each call of element must consume one element.
-func (r Reader) Array(element func() error) error { return r.list('[', "an array", element) }
+func (r Reader) Array(element func() error) error { return r.list('[', ']', "an array", element) }
 
-func (r Reader) list(open json.Delim, what string, next func() error) error {
+func (r Reader) list(opening, closing jsontext.Kind, what string, next func() error) error {
 	token, err := r.Token()
-	if err == nil && token != open {
-		return r.fail(fmt.Errorf("expected %s, got %.40s", what, fmt.Sprint(token)))
+	if err == nil && token.Kind() != opening {
+		return r.fail(fmt.Errorf("expected %s, got %.40s", what, token.String()))
 	}
-	for err == nil && r.decoder.More() {
+	for err == nil && r.decoder.PeekKind() != closing {
 		err = next()
 	}
 	if err == nil {
-		_, err = r.Token() // the decoder checks that the brackets match
+		_, err = r.Token()
 	}
 	return err
 }
 
 // End returns an error if any input remains. what names the document in that error.
 func (r Reader) End(what string) error {
-	if rest := bytes.TrimLeft(r.text[r.Offset():], space); len(rest) > 0 {
+	if rest := bytes.TrimLeft(r.text[r.Offset():], " \t\r\n"); len(rest) > 0 {
 		return r.wrap(int64(len(r.text)-len(rest)), errors.New("unexpected data after the "+what))
 	}
 	return nil
@@ -87,17 +92,14 @@ func (r Reader) fail(err error) error {
 	if err == nil {
 		return nil
 	}
-	// A truncation that Decoder.More finds is a SyntaxError, which only
-	// its text distinguishes from others.
-	if err == io.EOF || err.Error() == "unexpected end of JSON input" {
-		err = io.ErrUnexpectedEOF
+	if err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF) {
+		return r.wrap(int64(len(r.text)), io.ErrUnexpectedEOF)
 	}
-	if err == io.ErrUnexpectedEOF {
-		return r.wrap(int64(len(r.text)), err)
-	}
-	// The decoder's own offsets omit the bytes that Token has read, so scan the text again.
-	if _, ok := errors.AsType[*json.SyntaxError](err); ok {
-		if exact, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(r.text, new(json.RawMessage))); ok {
+	// Report a syntax error as json.Unmarshal does, for whose offsets package textfile names common mistakes.
+	_, isSyntax := errors.AsType[*jsontext.SyntacticError](err)
+	if isSyntax {
+		exact, found := errors.AsType[*json.SyntaxError](json.Unmarshal(r.text, new(json.RawMessage)))
+		if found {
 			return r.wrap(exact.Offset-1, exact)
 		}
 	}

@@ -15,6 +15,9 @@ func TestReaderAcceptsOnlyOneWellFormedDocument(t *testing.T) {
 		`{} 1`:                                   "at 3: unexpected data after the document",
 		``:                                       "at 0: unexpected EOF",
 		`{"a": [`:                                "a at 7: unexpected EOF",
+		`{"a": [ {"b" : 1,"b":2} , "\ud800"]}`:   `a {"b" : 1,"b":2} "\ud800" <nil>`,
+		`{"a": [], "\u0061": []}`:                `a at 18: "a" appears twice`,
+		`{"a": [1, ]}`:                           "a 1 at 10: invalid character ']'",
 		`{"a": [}`:                               "a at 7: invalid character '}'",
 	} {
 		r := NewReader([]byte(text), func(offset int64, err error) error { return fmt.Errorf("at %d: %w", offset, err) })
@@ -22,10 +25,9 @@ func TestReaderAcceptsOnlyOneWellFormedDocument(t *testing.T) {
 		err := r.Object(func(name string) error {
 			read = append(read, name)
 			return r.Array(func() error {
-				var element any
-				err := r.Decode(&element)
+				element, err := r.Raw()
 				if err == nil {
-					read = append(read, element)
+					read = append(read, string(element))
 				}
 				return err
 			})
