@@ -225,7 +225,6 @@ func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.Header().Set(api.RequireKeyHeader, "since")
 	h.respond(w, r)
 }
 

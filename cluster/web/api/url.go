@@ -37,8 +37,8 @@ const TimeHeader = "Gstate-Time"
 // a write with a revision from before its first attempt.
 const KeyHeader, RetryParameter = "Idempotency-Key", "retry-since"
 
-// RequireKeyHeader is exchanged for the sake of v0.10.0. A node of that release accepts [FirstParameter] only in a request
-// with this header, and its client sends the parameter only after a response with the value "since".
+// RequireKeyHeader is a request header that the Go client sends with [KeyHeader]. A node accepts [FirstParameter]
+// in a write that has either header.
 const RequireKeyHeader = "Gstate-Require-Key"
 
 // FirstParameter is like [RetryParameter], for a first attempt that may be repeated before it has ended. That

@@ -22,8 +22,7 @@ func (f fakeNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := f(r, r.URL.Path != "/v1/query", r.URL.Query().Has("retry-since")); err != nil {
 		return nil, err
 	}
-	header := http.Header{"Gstate-Require-Key": {"since"}}
-	return &http.Response{StatusCode: http.StatusOK, Header: header, Body: io.NopCloser(strings.NewReader(`{"revision":1}`))}, nil
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"revision":1}`))}, nil
 }
 
 func (f fakeNodes) connect(t *testing.T) *client.Client {
