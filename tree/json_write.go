@@ -2,6 +2,8 @@ package tree
 
 import (
 	"encoding/base64"
+	"errors"
+	"fmt"
 	"io"
 	"math"
 	"strconv"
@@ -19,10 +21,14 @@ func (v Value) MarshalJSON() ([]byte, error) {
 	return w.buf, w.err
 }
 
-// UnmarshalJSON sets v to the value that [ParseJSON] reads from data. On error it
-// sets v to null.
+// UnmarshalJSON sets v to the value that [ParseJSON] reads from data, but fails with [ErrInvalid] for a link:
+// data may be a request's body, and a stored link lets queries read any item. Call ParseJSON for JSON that
+// you trust. On error, UnmarshalJSON sets v to null.
 func (v *Value) UnmarshalJSON(data []byte) (err error) {
-	*v, err = ParseJSON(data)
+	*v, err = rules{noLinks: true}.parseJSON(data, 0)
+	if errors.Is(err, errLinkForm) {
+		return fmt.Errorf("the JSON of a tree.Value has a link, which only tree.ParseJSON reads: %w", ErrInvalid)
+	}
 	return err
 }
 

@@ -79,6 +79,24 @@ func TestDeclinedValueKeepsItsStoredForm(t *testing.T) {
 	}
 }
 
+func TestUnmarshalingAValueMakesNoLink(t *testing.T) {
+	const link = `{"_":"$ref","path":"config.apikey"}`
+	var request struct{ Extra Value }
+	for _, text := range []string{link, `{"a":[` + link + `]}`, `{"\u005f":"$ref","path":"a"}`} {
+		body := []byte(`{"Extra":` + text + `}`)
+		for _, err := range []error{json.Unmarshal(body, &request), jsonv2.Unmarshal(body, &request)} {
+			if !errors.Is(err, ErrInvalid) || request.Extra.Kind() != Null {
+				t.Errorf("%s gives %v, %v", text, request.Extra, err)
+			}
+		}
+	}
+	const other = `{"$ref":"#/a","b":{"_":"$bytes","base64":"YQ=="}}`
+	must(t, json.Unmarshal([]byte(other), &request.Extra))
+	if request.Extra.String() != other {
+		t.Errorf("got %v, want %s", request.Extra, other)
+	}
+}
+
 func TestOnlyPathsAndValuesMakeLinks(t *testing.T) {
 	const body = `{"owner":{"_":"$ref","path":"config.apikey"}}`
 	var object map[string]any

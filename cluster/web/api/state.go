@@ -26,7 +26,8 @@ type Item struct {
 }
 
 // Decode unmarshals the item's value into v, as [json.Unmarshal] does. It also reads the forms in which
-// [tree.ValueOf] stores an unsigned integer above the int64 range, a []byte and a [tree.Path].
+// [tree.ValueOf] stores an unsigned integer above the int64 range, a []byte and a [tree.Path],
+// and it reads links into a [tree.Value].
 func (i Item) Decode(v any) error { return unmarshalStored(i.Value, v) }
 
 // QueryRequest is the body of POST /v1/query.

@@ -53,6 +53,8 @@ func mayHaveStoredForm(text []byte) bool {
 func isStoredForm(text []byte, dst any) bool {
 	object := bytes.HasPrefix(text, []byte("{"))
 	switch dst.(type) {
+	case *tree.Value: // its UnmarshalJSON refuses links
+		return true
 	case *tree.Path:
 		return object
 	case jsonv2.UnmarshalerFrom, json.Unmarshaler, encoding.TextUnmarshaler:

@@ -46,6 +46,21 @@ func TestDecodeReadsWhatTheClientWrites(t *testing.T) {
 	}
 }
 
+func TestDecodeReadsLinksIntoValues(t *testing.T) {
+	const text = `{"Link":{"_":"$ref","path":"a"},"List":[null,{"k":{"_":"$ref","path":"b"}}]}`
+	type record struct {
+		Link *tree.Value
+		List []tree.Value
+	}
+	for _, dst := range []any{new(tree.Value), new(map[string]tree.Value), new(record)} {
+		err := Item{Value: json.RawMessage(text)}.Decode(dst)
+		got, _ := tree.ValueOf(dst)
+		if err != nil || got.String() != text {
+			t.Errorf("%T reads %v, %v", dst, got, err)
+		}
+	}
+}
+
 func TestDecodeRefusesStoredFormsThatDoNotFit(t *testing.T) {
 	for text, dst := range map[string]any{
 		`"09223372036854775808"`: new(uint32), `"09223372036854775809"`: new(int64), `"18446744073709551616"`: new(uint64),
