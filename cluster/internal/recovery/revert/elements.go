@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strconv"
 
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/fsm/protocol"
@@ -48,16 +49,43 @@ func displaces(before, after tree.Item, index string, occupied bool) bool {
 		return false
 	case existed && !exists && occupied && after.Kind() != tree.Object: // an append has reused the index, which it cannot do with a gap
 		return true
+	case arrived(before, after, was) || arrived(after, before, is):
+		return true
+	case successorStays(before, after, index): // a shift would have moved that element too
+		return false
 	}
-	return tree.Internals.ElementsMoved(before, after) || existed && exists && exchanged(before, after, was, is)
+	return tree.Internals.ElementsMoved(before, after) || closesGap(before, after)
 }
 
-// exchanged reports whether a change of an array has put was at another index, or taken is from one. That shows a move
-// beside an edit, which tree.Internals.ElementsMoved can miss.
-func exchanged(before, after, was, is tree.Item) bool {
-	for key, old := range before.Children() {
-		next, _ := after.Child(key)
-		if (tree.Internals.HaveEqualValues(next, was) || tree.Internals.HaveEqualValues(old, is)) && !tree.Internals.HaveEqualValues(old, next) {
+// arrived reports whether the array to has the value of element at an index where the array from does not.
+func arrived(from, to, element tree.Item) bool {
+	for key, next := range to.Children() {
+		old, _ := from.Child(key)
+		if tree.Internals.HaveEqualValues(next, element) && !tree.Internals.HaveEqualValues(old, next) {
+			return true
+		}
+	}
+	return false
+}
+
+// successorStays reports whether both versions of an array have the same element directly after index.
+func successorStays(before, after tree.Item, index string) bool {
+	n, _ := strconv.Atoi(index) // the keys of an array are numbers
+	key := strconv.Itoa(n + 1)
+	old, existed := before.Child(key)
+	next, _ := after.Child(key)
+	return existed && tree.Internals.HaveEqualValues(old, next)
+}
+
+// closesGap reports whether a change has left an array without gaps, and has put an element into a former one.
+// tree.Internals.ElementsMoved does not compare such versions, because an array with gaps has the kind of an object.
+func closesGap(before, after tree.Item) bool {
+	if before.Kind() != tree.Object || after.Kind() != tree.Array {
+		return false
+	}
+	for key := range after.Children() {
+		_, existed := before.Child(key)
+		if !existed {
 			return true
 		}
 	}

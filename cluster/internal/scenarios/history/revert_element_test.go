@@ -19,6 +19,7 @@ func TestRevertDoesNotTakeOneElementForAnother(t *testing.T) {
 		return cluster.Put(list.Child(keys...), json.RawMessage(text))
 	}
 	add := cluster.Append(list, map[string]int{"n": 4})
+	gap := cluster.Delete(list.Child("1"))
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node, ctx := c.Node("a"), t.Context()
 		for name, test := range map[string]struct {
@@ -39,7 +40,15 @@ func TestRevertDoesNotTakeOneElementForAnother(t *testing.T) {
 			"edited":                 {[]cluster.Op{put(`9`, "2", "n"), add}, tree.Path{"2"}, `[{"n":1},{"n":2},{"n":3},{"n":4}]`},
 			"before a shift":         {[]cluster.Op{put(`9`, "0", "n"), cluster.RemoveAt(list, 1)}, tree.Path{"0"}, `[{"n":1},{"n":3}]`},
 			"removed at the end":     {[]cluster.Op{cluster.RemoveAt(list, 2)}, tree.Path{"2"}, stored},
-			"a refilled gap":         {[]cluster.Op{cluster.Delete(list.Child("1")), put(`9`, "1")}, tree.Path{"1"}, stored},
+			"a refilled gap":         {[]cluster.Op{gap, put(`9`, "1")}, tree.Path{"1"}, stored},
+			"a closed gap":           {[]cluster.Op{gap, put(`[{"n":1},{"n":3}]`)}, tree.Path{"1"}, ""},
+			"shifted into a gap":     {[]cluster.Op{gap, put(`[{"n":1},{"n":9}]`)}, tree.Path{"2"}, ""},
+			"shifted across a gap":   {[]cluster.Op{gap, cluster.RemoveAt(list, 0)}, tree.Path{"2"}, ""},
+			"removed after a gap":    {[]cluster.Op{gap, cluster.Delete(list.Child("2"))}, tree.Path{"2"}, `{"0":{"n":1},"2":{"n":3}}`},
+			"edited with an append":  {[]cluster.Op{put(`[{"n":9},{"n":2},{"n":3},{"n":4}]`)}, tree.Path{"0", "n"}, `[{"n":1},{"n":2},{"n":3},{"n":4}]`},
+			"edited with a removal":  {[]cluster.Op{put(`[{"n":9},{"n":2}]`)}, tree.Path{"0"}, `[{"n":1},{"n":2}]`},
+			"moved to the end":       {[]cluster.Op{put(`[{"n":9},{"n":2},{"n":3},{"n":1}]`)}, tree.Path{"0"}, ""},
+			"a sliding window":       {[]cluster.Op{put(`[{"n":2},{"n":3},{"n":4}]`)}, tree.Path{"2"}, ""},
 			"the whole array":        {[]cluster.Op{cluster.RemoveAt(list, 0)}, nil, stored},
 		} {
 			past := scenarios.Must(node.Apply(ctx, cluster.Delete(list), put(stored))).Revision
