@@ -163,10 +163,11 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 // ends with an earlier write, so an outage of the cluster does not use it up. Each such entry gets a call, even if it has had one.
 // That search takes about as much CPU time as applying the collection's changes of that period did, but delays no other call.
 // If an instance gives up a partition while deletions have needed a call for a minute, or loses its lease while any needs one,
-// it calls [ReconcilerConfig.Failed] once for that partition, with an empty key and [ErrLost]. If the history lacks a part of the
+// it calls [ReconcilerConfig.Failed] once for that partition, with an empty key and [ErrLost]. If an instance crashes with deletions
+// of about that age, each instance that takes over from it makes such a report. If the history lacks a part of the
 // period that a takeover reads, as after [cluster.Node.CompactHistory], and entries may have been deleted in it, Failed gets an empty
-// key and an error that matches both ErrLost and [cluster.ErrCompacted]. A reconciler's first start reports nothing, and neither
-// does a crashed instance, so keep an entry until its cleanup is done if that must happen.
+// key and an error that matches both ErrLost and [cluster.ErrCompacted]. A reconciler's first start reports nothing.
+// A report does not replace the call, so keep an entry until its cleanup is done if that must happen.
 //
 // The result [Postpone] is no failure, and requests a call as [Reconciliation.After] does. A change or a resync causes an
 // earlier call, but waits for up to a second, as after an error. [GiveUp] is a failure without a retry: the entry counts as

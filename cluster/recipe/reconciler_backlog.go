@@ -18,6 +18,11 @@ const (
 	// givenUpKey is the field that counts the given-up entries in a backlog, and lists them in its stuck entries.
 	// Releases that do not know it ignore it.
 	givenUpKey = "given-up"
+	// deletionsKey is the field that counts the overdue deletions in a backlog. Releases that do not know it ignore it.
+	deletionsKey = "deletions"
+	// overdueDeletion is the age from which a deletion that needs a call is counted there. The count is then published
+	// before the deletion is too old for the next owner to repeat it.
+	overdueDeletion = deletionPeriod - 2*backlogPeriod
 	// stuckRetryDelay is how long an instance publishes only its numbers after a limit has rejected its list of entries.
 	stuckRetryDelay = time.Minute
 )
@@ -26,6 +31,8 @@ const (
 // failed or given up.
 type backlog struct {
 	waiting, failing, givenUp int
+	// deletions counts the deleted entries that have needed a call for overdueDeletion.
+	deletions int
 	// oldest is since when the oldest waiting or failing entry has waited or failed, or zero.
 	oldest time.Time
 	// stuck is the stored list of the oldest hung, failing and given-up entries, or null.
@@ -43,6 +50,9 @@ func (b backlog) value() tree.Value {
 	}
 	if b.givenUp > 0 {
 		fields[givenUpKey] = tree.IntValue(int64(b.givenUp))
+	}
+	if b.deletions > 0 {
+		fields[deletionsKey] = tree.IntValue(int64(b.deletions))
 	}
 	if b.stuck.Kind() == tree.Object {
 		fields[stuckKey] = b.stuck
@@ -154,6 +164,11 @@ func (r *reconcilerRun) backlog() (b backlog) {
 			if !listedAsHung {
 				givenUp = addStuck(givenUp, entry, storedStuck)
 			}
+		}
+	}
+	for e := range r.deleted {
+		if now-time.Duration(e.deletedAt)*time.Second >= overdueDeletion {
+			b.deletions++
 		}
 	}
 	if b.waiting+b.failing > 0 {

@@ -165,6 +165,42 @@ func TestOldDeletionThatLosesItsOwnerIsReported(t *testing.T) {
 	})
 }
 
+func TestDeletionThatOutlivesItsOwnerGetsACallOrAReport(t *testing.T) {
+	for name, test := range map[string]struct {
+		result error
+		// age is that of the deletions at the crash.
+		age              time.Duration
+		cleaned, dropped int
+	}{
+		"recent":              {errCleanup, 45 * time.Second, cleanerApps, 0},
+		"almost a minute old": {errCleanup, 58 * time.Second, cleanerApps, cleanerApps},
+		"failing":             {errCleanup, 2 * time.Minute, 0, cleanerApps},
+		"postponed":           {recipe.Postpone(time.Hour), 2 * time.Minute, 0, cleanerApps},
+		"given up":            {recipe.GiveUp(errCleanup), 2 * time.Minute, 0, 0},
+		"done":                {nil, 2 * time.Minute, 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onMembers(t, 1, func(t *testing.T, c *testCluster) {
+				s := newCleaners(t, c)
+				stop := s.start("a", test.result)
+				c.Advance(time.Second)
+				s.deleteAll()
+				for range test.age / time.Second {
+					c.Advance(time.Second)
+					must(c.Node("a").Apply(t.Context(), cluster.Add(tree.Path{"other"}, 1)))(t) // a takeover reads back further in a quiet cluster
+				}
+				c.Kill("a")
+				_ = stop()
+				clear(s.cleaned)
+				s.dropped = 0 // a crashed process reports nothing
+				c.Restart("a")
+				defer s.start("a", nil)()
+				s.expect(test.cleaned, test.dropped)
+			})
+		})
+	}
+}
+
 func TestTakeoverRepeatsNoOldDeletion(t *testing.T) {
 	onMembers(t, 1, func(t *testing.T, c *testCluster) {
 		s := newCleaners(t, c)

@@ -19,7 +19,8 @@ import (
 
 const (
 	// deletionPeriod is how long an owner has for the call of a deletion. If the partition moves earlier, the next owner
-	// repeats that call. If it moves later and the call is still needed, the owner reports that in reportDropped.
+	// repeats that call. If it moves later and the call is still needed, the owner reports that in reportDropped,
+	// or after a crash the next owner does in reportCrashes.
 	deletionPeriod = time.Minute
 	// replayPause separates two reads of the history. Partitions arrive one by one, as their former owner's calls return.
 	replayPause = 5 * time.Second
@@ -65,11 +66,15 @@ func (r *reconcilerRun) replay(ctx context.Context, s *Partitions, batch map[int
 	for p, t := range batch {
 		newest, claims[t.owner.token] = max(newest, t.revision), append(claims[t.owner.token], p)
 	}
-	handled, err := handledUntil(ctx, s, claims, newest)
+	handled, expiries, err := handledUntil(ctx, s, claims, newest)
 	if err != nil {
 		return err
 	}
 	err = r.queueDeletions(ctx, s, batch, handled.since, newest)
+	if err != nil {
+		return err
+	}
+	err = r.reportCrashes(ctx, s, expiries)
 	if err != nil {
 		return err
 	}
@@ -110,7 +115,7 @@ func (r *reconcilerRun) queueDeleted(owner *reconciledPartition, key string) {
 		return
 	}
 	e := r.entry(key)
-	e.deletedAt = int32(owner.since / time.Second)
+	e.deletedAt, r.deleted[e] = int32(owner.since/time.Second), true
 	r.queue.add(e, causeTakeover, 0)
 	r.signal()
 }
@@ -129,17 +134,18 @@ func (h handledDeletions) earliest(other handledDeletions) handledDeletions {
 
 // handledUntil returns how far the deletions in some partitions are handled, which is at most up to revision newest. claims lists
 // those partitions by the tokens of their current claims. At the reconciler's first start, all deletions count as handled.
-func handledUntil(ctx context.Context, s *Partitions, claims map[uint64][]int, newest uint64) (handledDeletions, error) {
-	limit := handledDeletions{newest, newest}
+// expiries has the revisions at which the leases of former owners ended.
+func handledUntil(ctx context.Context, s *Partitions, claims map[uint64][]int, newest uint64) (limit handledDeletions, expiries []uint64, err error) {
+	limit = handledDeletions{newest, newest}
 	for range maxFormerOwners {
 		releases, unowned, err := formerClaims(ctx, s, claims)
 		if err != nil {
-			return limit, err
+			return limit, nil, err
 		}
 		if unowned {
 			started, missing, err := startBeforeHistory(ctx, s)
 			if err != nil {
-				return limit, err
+				return limit, nil, err
 			}
 			if missing {
 				limit = limit.earliest(handledDeletions{needed: started})
@@ -148,13 +154,16 @@ func handledUntil(ctx context.Context, s *Partitions, claims map[uint64][]int, n
 		// The search continues before each claim that was too brief to make up for the earlier ones.
 		claims = make(map[uint64][]int)
 		for _, ended := range releases {
+			if ended.expiry > 0 {
+				expiries = append(expiries, ended.expiry)
+			}
 			handled, err := ended.handled(ctx, s)
 			if errors.Is(err, cluster.ErrCompacted) { // all of the history is recent
 				limit = limit.earliest(handledDeletions{needed: cmp.Or(handled, ended.began(newest))})
 				continue
 			}
 			if err != nil {
-				return limit, err
+				return limit, nil, err
 			}
 			limit = limit.earliest(handledDeletions{handled, handled})
 			for p, token := range ended.tokens {
@@ -164,15 +173,15 @@ func handledUntil(ctx context.Context, s *Partitions, claims map[uint64][]int, n
 			}
 		}
 	}
-	return limit, nil
+	return limit, expiries, nil
 }
 
 // endedClaims describes the claims that one change has ended. tokens is indexed by partition.
 type endedClaims struct {
 	at time.Time
-	// expired is set if a lease ended in that change.
-	expired bool
-	tokens  map[int]uint64
+	// expiry is the revision of that change if a lease ended in it, and otherwise 0.
+	expiry uint64
+	tokens map[int]uint64
 }
 
 // began returns the revision of the oldest claim, but at most limit.
@@ -189,7 +198,7 @@ func (e endedClaims) handled(ctx context.Context, s *Partitions) (uint64, error)
 	node := unwrapped(s.node)
 	// A claim outlasts the start of the last call by the grace period, and after a crash by the TTL.
 	lastCall := e.at.Add(-max(s.stopGrace, 0)).Add(-s.cfg.TTL)
-	if e.expired {
+	if e.expiry > 0 {
 		// A TTL pauses while the cluster is down, so the owner may have crashed right after the last change before then.
 		last, err := node.RevisionAt(ctx, lastCall)
 		if err != nil || last == 0 {
@@ -211,8 +220,8 @@ func formerClaims(ctx context.Context, s *Partitions, claims map[uint64][]int) (
 	}
 	node, tokens := unwrapped(s.node), slices.Sorted(maps.Keys(claims))
 	// visit notes the claims that owners has for some partitions, and returns the other partitions.
-	visit := func(partitions []int, owners tree.Item, at time.Time, expired, wasLast bool) []int {
-		ended := endedClaims{at, expired, make(map[int]uint64)}
+	visit := func(partitions []int, owners tree.Item, at time.Time, expiry uint64, wasLast bool) []int {
+		ended := endedClaims{at, expiry, make(map[int]uint64)}
 		partitions = slices.DeleteFunc(partitions, func(p int) bool {
 			claim, exists := owners.Child(strconv.Itoa(p))
 			if exists {
@@ -238,7 +247,7 @@ func formerClaims(ctx context.Context, s *Partitions, claims map[uint64][]int) (
 				if err != nil && !errors.Is(err, cluster.ErrCompacted) {
 					return err
 				}
-				partitions = visit(slices.Clone(partitions), owners, at, false, false)
+				partitions = visit(slices.Clone(partitions), owners, at, 0, false)
 			}
 			pending = append(pending, partitions...)
 		}
@@ -252,7 +261,11 @@ func formerClaims(ctx context.Context, s *Partitions, claims map[uint64][]int) (
 			return nil, false, err
 		}
 		if len(pending) > 0 {
-			pending = visit(pending, change.Old, change.Time, change.Reasons.Has(cluster.ReasonLease), change.Old.Len() > 0 && change.New.Len() == 0)
+			var expiry uint64
+			if change.Reasons.Has(cluster.ReasonLease) {
+				expiry = change.Revision
+			}
+			pending = visit(pending, change.Old, change.Time, expiry, change.Old.Len() > 0 && change.New.Len() == 0)
 		}
 		if len(pending) == 0 && len(tokens) == 0 {
 			break
@@ -293,4 +306,32 @@ func (r *reconcilerRun) reportDropped(owner *reconciledPartition) {
 	slices.Sort(keys)
 	r.cfg.Failed("", fmt.Errorf("%w: the instance no longer owns partition %d, where %d deleted entries still need a call and may get none, including %q",
 		ErrLost, owner.index, len(keys), keys[:min(len(keys), maxDroppedKeys)]))
+}
+
+// reportCrashes reports the overdue deletions that instances had published when their leases ended at the given revisions.
+// A crashed instance cannot call reportDropped.
+func (r *reconcilerRun) reportCrashes(ctx context.Context, s *Partitions, expiries []uint64) error {
+	slices.Sort(expiries)
+	for _, revision := range expiries {
+		if revision <= r.crashReported {
+			continue
+		}
+		for change, err := range unwrapped(r.node).History(ctx, s.instances, revision+1) {
+			if err != nil {
+				return err
+			}
+			for name, instance := range change.Old.Children() {
+				_, remains := change.New.Child(name)
+				published, _ := instance.Child(backlogKey)
+				overdue := childValue(published, deletionsKey).Int()
+				if !remains && overdue > 0 {
+					r.crashReported = revision
+					r.cfg.Failed("", fmt.Errorf("%w: the lease of instance %q has expired while %d deleted entries still needed a call, and they may get none",
+						ErrLost, name, overdue))
+				}
+			}
+			break // the first change is that of revision
+		}
+	}
+	return nil
 }
