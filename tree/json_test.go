@@ -143,7 +143,7 @@ func TestAcceptedJSONDoesNotDependOnTheGoVersion(t *testing.T) {
 		`{"a":1,"A":2,"":3}`:               ObjectValue(map[string]Value{"a": IntValue(1), "A": IntValue(2), "": IntValue(3)}),
 	} {
 		got, err := ParseJSON([]byte(text))
-		if err != nil || !bytes.Equal(AppendValue(nil, got), AppendValue(nil, want)) {
+		if err != nil || !bytes.Equal(Internals.AppendValue(nil, got), Internals.AppendValue(nil, want)) {
 			t.Errorf("%.40q: got %v, %v, want %v", text, got, err, want)
 		}
 	}
