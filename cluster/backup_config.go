@@ -14,7 +14,9 @@ const DefaultBackupEvery, MinBackupEvery = time.Hour, 100 * time.Millisecond
 //
 // What a new cluster with RestoreFrom does depends on what its members find in the store:
 //
-//   - If the store is empty on every member, the cluster starts empty.
+//   - If the store is empty on every member, and To has the same location, the cluster starts empty.
+//   - If it is empty, and To is nil or has another location, the nodes retry, because the location is probably wrong.
+//     The locations are compared as [backup.Archive.Locate] spells them.
 //   - If it has backups, the newest undamaged one is restored, even if its tree is empty. The members do not check that
 //     they all see the same backups: the first member to restore uses the newest backup that it sees.
 //   - The nodes retry if the store is missing or unreachable, cannot be decrypted, is a parent or a subdirectory of the
@@ -31,8 +33,8 @@ const DefaultBackupEvery, MinBackupEvery = time.Hour, 100 * time.Millisecond
 // members restart before the cluster's first write, they repeat the test, so all of them must be running again.
 // Despite the test, a cluster can start empty in these cases, although backups exist elsewhere:
 //
-//   - All members see the same wrong, empty location: another bucket, prefix or volume, or a mount point on a machine that
-//     they share.
+//   - To and RestoreFrom name the same wrong, empty location on all members: another bucket, prefix or volume, or a mount point
+//     on a machine that they share. That cannot be told from a first start.
 //   - The cluster has one member, which sees an empty mount point. That includes a first node that the others have yet to join.
 //   - The leader lacks RestoreFrom, and so accepts writes without asking the other members.
 //   - All followers lack RestoreFrom. They cannot look for the probe file, so the directory is not tested.
@@ -50,8 +52,8 @@ type BackupConfig struct {
 	// Until the newest good backup is restored, as by Node.Restore, or the store is found empty,
 	// the node is not ready, and reads and writes wait or fail with ErrNotReady. The node retries
 	// while the store cannot be reached or decrypted. Calling Node.Restore also ends the wait.
-	// The store counts as empty only if every member finds it so. The members must be able to write to
-	// an empty backup.Dir, because they test with a hidden file that they share it.
+	// The store counts as empty only if every member finds it so, and To has the same location. The members
+	// must be able to write to an empty backup.Dir, because they test with a hidden file that they share it.
 	// Backups with another cluster name count only if the store has none with Config.Cluster.
 	RestoreFrom *backup.Archive
 }

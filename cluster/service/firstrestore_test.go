@@ -14,7 +14,8 @@ import (
 // A cluster with an empty store needs all members, and an ordered deploy starts each only when the one before is ready.
 func TestServiceTurnsReadyWhileItsFirstRestoreFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		network, backups := memnet.New(), cluster.BackupConfig{RestoreFrom: &backup.Archive{Store: backup.Dir(t.TempDir())}}
+		archive := &backup.Archive{Store: backup.Dir(t.TempDir())}
+		network, backups := memnet.New(), cluster.BackupConfig{To: archive, RestoreFrom: archive}
 		peers := []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}, {ID: "c", Address: "c:7000"}}
 		for _, id := range []string{"a", "b", "mirror", "c"} {
 			cfg := cluster.Config{ID: id, Dir: t.TempDir(), Peers: peers, Backups: backups}

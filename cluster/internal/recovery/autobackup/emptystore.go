@@ -51,7 +51,7 @@ var errUnconfirmed = errors.New("this member finds the store empty, which every 
 func (r *FirstRestore) confirmEmpty(ctx context.Context) error {
 	others := r.otherMembers()
 	if len(others) == 0 {
-		return nil
+		return r.checkOwnStore()
 	}
 	r.failure.CompareAndSwap(nil, &errUnconfirmed)
 	archive := prober(r.archive())
@@ -89,7 +89,18 @@ func (r *FirstRestore) confirmEmpty(ctx context.Context) error {
 	if err = cmp.Or(err, unshared); err != nil {
 		return fmt.Errorf("%w, but %w", errUnconfirmed, err)
 	}
-	return nil
+	return r.checkOwnStore()
+}
+
+// checkOwnStore returns nil if the cluster writes its backups to the store that it has found empty. That store is
+// empty at a first start. Any other store was named for the backups in it, so its location is probably wrong.
+func (r *FirstRestore) checkOwnStore() error {
+	location := r.RestoreFrom.Locate("")
+	if r.To != nil && r.To.Locate("") == location {
+		return nil
+	}
+	return fmt.Errorf("%s is empty, which counts as a first start only if --backup-to (Backups.To) names it too; check the location",
+		cmp.Or(location, "the store"))
 }
 
 // otherMembers returns the voters and non-voters except this one.

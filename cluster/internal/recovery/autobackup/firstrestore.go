@@ -25,7 +25,9 @@ type FirstRestoreOptions struct {
 	Env
 	// RestoreFrom holds the backups. It may be nil if Applied does not withhold its state.
 	RestoreFrom *backup.Archive
-	Levels      *leadertask.Raiser
+	// To receives the cluster's own backups. It may be nil.
+	To     *backup.Archive
+	Levels *leadertask.Raiser
 	// RestoreIfNew restores b and returns the new revision. It fails with protocol.ErrConflict unless the cluster is at revision 0.
 	RestoreIfNew func(ctx context.Context, b restore.Backup) (uint64, error)
 }

@@ -16,7 +16,10 @@ import (
 
 // restoringFromDirs gives each member the directory that dirs has for it when it starts.
 func restoringFromDirs(dirs map[string]string) func(*cluster.Config) {
-	return func(cfg *cluster.Config) { cfg.Backups.RestoreFrom = &backup.Archive{Store: backup.Dir(dirs[cfg.ID])} }
+	return func(cfg *cluster.Config) {
+		archive := &backup.Archive{Store: backup.Dir(dirs[cfg.ID])}
+		cfg.Backups = cluster.BackupConfig{To: archive, RestoreFrom: archive}
+	}
 }
 
 func TestMemberOfAnUnwrittenClusterRestartsWhileAnotherIsDown(t *testing.T) {

@@ -134,7 +134,8 @@ func TestAdviceOfANewClusterWithAnEmptyStoreWorks(t *testing.T) {
 	} {
 		t.Run(advice, func(t *testing.T) {
 			afterTotalLoss(t, func(t *testing.T, l *totalLoss) {
-				l.restoreFrom = &backup.Archive{Store: backup.Dir(t.TempDir())}
+				l.store = &backup.Archive{Store: backup.Dir(t.TempDir())}
+				l.restoreFrom = l.store
 				l.startTogether("ab")
 				l.wantAdvice(advice)
 				follow(l)
