@@ -57,7 +57,7 @@ func TestTreeAndItemShowOneSize(t *testing.T) {
 	for _, sibling := range []int{1, 100_000} { // the large one unpacks the parent
 		must(node.Put(t.Context(), tree.Path{"sessions", "s2"}, strings.Repeat("x", sibling)))
 		item, _ := node.Tree().Get(path)
-		size := fmt.Sprint(item.StoredMemory(), " bytes")
+		size := fmt.Sprint(tree.Internals.StoredMemory(item), " bytes")
 		v.see(`[data-key="s1"] .memory`, size)
 		v.see(".facts", " "+size+" of memory")
 	}
