@@ -26,7 +26,8 @@ const (
 	// keep them. Permanent items beside them are ordinary data.
 	ClassLive = protocol.ClassLive
 	// ClassProgress items record what work is done. The revert of an ancestor leaves them alone, and a
-	// restore replaces them, except for an integer child "paused".
+	// restore replaces them, except for an integer child "paused". From feature level 10, a value that overwrites
+	// an ancestor must not omit them; see [Put].
 	ClassProgress = protocol.ClassProgress
 	// ClassSequence is one integer that neither a revert nor a restore lowers.
 	ClassSequence = protocol.ClassSequence

@@ -48,7 +48,7 @@ func (k keptItems) covers(path tree.Path) bool {
 	return false
 }
 
-// keptBy returns the items that o must leave alone. The error is ErrRecipeInUse if o would remove a sequence or tasks instead.
+// keptBy returns the items that o must leave alone. The error is ErrRecipeInUse if o would remove a sequence or progress instead.
 func (d *Draft) keptBy(o *protocol.Operation) (keptItems, error) {
 	// A revert has Spares or is staged, and has planned what happens to each recipe.
 	if d.level < protocol.KeepLevel || !merges(o) && o.Kind != protocol.OpPut && o.Kind != protocol.OpReplace || o.Keeps == protocol.KeepNothing || o.Spares > 0 || d.staged {
@@ -90,7 +90,7 @@ func keptIn(o *protocol.Operation, record tree.Item, index declarations, cost *m
 	return search.kept, err
 }
 
-// omissionSearch finds the sequences and queues that the value of an operation omits.
+// omissionSearch finds the sequences and the recipes of ClassProgress that the value of an operation omits.
 type omissionSearch struct {
 	cost      *meter
 	operation protocol.Operation
@@ -140,16 +140,32 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 			return s.cost.spend(pathCost(path))
 		}
 		return protocol.ErrRecipeInUse
-	case class != protocol.ClassProgress || !s.queues || item.Len() == 0:
+	case class != protocol.ClassProgress || item.Len() == 0:
 		return nil
 	case (value.Kind() == tree.Null || value.Kind() == tree.Object && value.Len() == 0) && s.keep(path):
 		return s.cost.spend(pathCost(path))
+	case !s.queues:
+		return s.checkChildren(item, value, merged)
 	}
 	err := s.checkTasks(item, value, merged)
 	if err != nil {
 		return err
 	}
 	return s.checkAdded(item, value, 0)
+}
+
+// checkChildren returns ErrRecipeInUse if value would remove a child of recipe, such as the status of a schedule or the cursor of a reaction.
+func (s *omissionSearch) checkChildren(recipe tree.Item, value tree.Value, merged bool) error {
+	if merged {
+		return nil
+	}
+	for key := range recipe.Children() {
+		_, written := value.Get(key)
+		if !written {
+			return protocol.ErrRecipeInUse
+		}
+	}
+	return s.cost.spend(int64(recipe.Len()) * protocol.LookupCost)
 }
 
 // checkAdded returns ErrRecipeInUse if value has a task that item lacks, as a copy does whose task has finished or moved since.

@@ -60,7 +60,12 @@ func TestValueDoesNotOverwriteASequenceOrTasks(t *testing.T) {
 		"the sequence's own path":   {protocol.OpPut, "r.ids", `null`, protocol.CodeOK},
 		"the queue's own path":      {protocol.OpPut, "r.mail", `{}`, protocol.CodeOK},
 		"inside the queue":          {protocol.OpPut, "r.mail.tasks", `{}`, protocol.CodeOK},
-		"recipes that have no work": {protocol.OpPut, "s", `{}`, protocol.CodeOK},
+		"recipes that have no work": {protocol.OpPut, "s", `{"daily":{"status":{"last":{"n":2}}}}`, protocol.CodeOK},
+		"without a schedule":        {protocol.OpPut, "s", `{}`, protocol.CodeRecipeInUse},
+		"without its status":        {protocol.OpPut, "s", `{"daily":{"note":1}}`, protocol.CodeRecipeInUse},
+		"null for a schedule":       {protocol.OpSet, "s", `{"daily":null}`, protocol.CodeRecipeInUse},
+		"a merge into a schedule":   {protocol.OpSet, "s", `{"daily":{"note":1}}`, protocol.CodeOK},
+		"the schedule's own path":   {protocol.OpPut, "s.daily", `{}`, protocol.CodeOK},
 		"a delete":                  {protocol.OpDelete, "r", `null`, protocol.CodeOK},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -34,8 +34,8 @@
 // [cluster.ErrWrongKind] if the path is that of another kind of recipe, or has other data under the
 // recipe's own keys. Locks, elections and registries also refuse a path that holds permanent data.
 // Keep a lock outside the record that it guards. While the lock is in use, overwriting the record
-// fails, and deleting the record breaks the lock. The typed Put of a record keeps a queue or an [IDs] within
-// it, and other writes that would overwrite tasks or an IDs fail. Overwriting an item does delete a schedule or a reaction.
+// fails, and deleting the record breaks the lock. The typed Put of a record keeps a queue, a schedule, a reaction
+// or an [IDs] within it, and other writes that would overwrite them fail.
 //
 // A lock, election, barrier, queue, registry or set of partitions that is not in use leaves
 // no items behind. All recipes are safe for concurrent use.

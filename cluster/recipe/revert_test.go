@@ -89,7 +89,8 @@ func TestRevertBringsBackDurableRecipesWithTheirDeclarations(t *testing.T) {
 					must(node.Remove(ctx, r))(t)
 				case "overwrite":
 					c.Advance(30 * time.Second) // no value overwrites a lock until its lease expires
-					must(node.Apply(ctx, cluster.Delete(r.Child("ids")), cluster.Delete(r.Child("put")), cluster.Set(r, 1)))(t)
+					must(node.Apply(ctx, cluster.Delete(r.Child("ids")), cluster.Delete(r.Child("put")),
+						cluster.Delete(r.Child("schedule")), cluster.Delete(r.Child("reaction")), cluster.Set(r, 1)))(t)
 				case "restore":
 					must(node.Restore(ctx, empty, nil))(t)
 					c.Advance(30 * time.Second) // the preserved leases expire

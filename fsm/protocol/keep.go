@@ -7,23 +7,23 @@ import (
 )
 
 // A value that overwrites a record would also remove the recipes inside it. From KeepLevel on, an operation that stores
-// a value is refused if that value omits or lowers a sequence, or omits or adds a task of a queue, strictly below the operation's path.
-// Operation.Keeps selects another outcome.
+// a value is refused if that value omits or lowers a sequence, omits or adds a task of a queue, or omits a child of another recipe of
+// ClassProgress, strictly below the operation's path. Operation.Keeps selects another outcome.
 
 // Keep says what an [OpPut] or an [OpReplace] does with stored items that its value omits. With 0, it deletes them, but
-// fails instead of deleting or lowering a sequence, or deleting a task. Any other value requires [KeepLevel].
+// fails instead of deleting or lowering a sequence, or deleting a task or other progress. Any other value requires [KeepLevel].
 //
 // It is exported for gstate's own packages.
 type Keep uint8
 
 const (
-	// KeepRecipes leaves the sequences and queues inside a record alone, and does not lower a sequence. It applies
+	// KeepRecipes leaves the sequences and the recipes of [ClassProgress] inside a record alone, and does not lower a sequence. It applies
 	// to those below a key that is not a field, and to those whose parent the value has. Any other is within a part that
 	// the caller has removed, and would bring that part back, so the operation fails as it does with 0.
 	//
 	// It is exported for gstate's own packages.
 	KeepRecipes Keep = 1
-	// KeepNothing deletes sequences and queues like other items, as an import does.
+	// KeepNothing deletes those recipes like other items, as an import does.
 	//
 	// It is exported for gstate's own packages.
 	KeepNothing Keep = 2

@@ -164,7 +164,7 @@ const ProtectLevel Level = 9
 // ListCursorLevel is the feature level from which the cursor of a page has the lowest revision of its list.
 const ListCursorLevel Level = 10
 
-// KeepLevel is the feature level from which a value does not overwrite a sequence or the tasks of a queue below
+// KeepLevel is the feature level from which a value does not overwrite a sequence or a recipe of [ClassProgress] below
 // its path; see fsm/keep.go. [Operation].Keeps and [CondFieldsUnmodified] require it.
 const KeepLevel Level = 10
 

@@ -208,3 +208,41 @@ func TestOutdatedCopyBringsBackNoFinishedTask(t *testing.T) {
 		r.expect("old Former Name ids queues")
 	})
 }
+
+func TestOverwritingARecordLosesNoScheduleOrReaction(t *testing.T) {
+	type open struct {
+		tree.Unknown
+		Name string
+	}
+	for name, start := range map[string]func(context.Context, *cluster.Node, tree.Path){
+		"schedule": func(ctx context.Context, node *cluster.Node, path tree.Path) {
+			schedule := scenarios.Must(recipe.NewSchedule(node, path, recipe.ScheduleConfig{When: recipe.Every(time.Second)}))
+			_ = schedule.Run(ctx, func(context.Context, recipe.Firing) error { return nil })
+		},
+		"reaction": func(ctx context.Context, node *cluster.Node, path tree.Path) {
+			reaction := scenarios.Must(recipe.NewReaction(node, path, tree.Subtree(tree.Path{"orders"}), recipe.ReactionConfig{}))
+			_ = reaction.OnLeader(ctx, func(context.Context, recipe.Change) error { return nil })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+				v.MustBeAt(uint64(protocol.KnownLevel))
+				ctx, node := t.Context(), v.Nodes["a"]
+				record := cluster.NewRef[open](node, tree.Path{"orgs", "acme"})
+				path := record.Path().Child("work")
+				start(testcluster.Within(t, 3*time.Second), node, path)
+				stored, _ := scenarios.Must(node.Read(ctx)).Get(path)
+
+				_, err := node.Put(ctx, record.Path(), open{Name: "untyped"})
+				mustBeWrongKind(t, "an untyped put", err)
+				scenarios.Must(record.Put(ctx, open{Name: "typed"}))
+				scenarios.Must(record.Update(ctx, func(o open) (open, error) { o.Name = "edited"; return o, nil }))
+				kept, exists := node.Tree().Get(path)
+				if !exists || !kept.Value().Equal(stored.Value()) {
+					t.Errorf("the recipe has %v, want %v", kept.Value(), stored.Value())
+				}
+				scenarios.Must(node.Apply(ctx, cluster.Delete(path), cluster.Put(record.Path(), open{})))
+			})
+		})
+	}
+}
