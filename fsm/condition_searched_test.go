@@ -39,3 +39,21 @@ func searchedFor(t *testing.T, value int) *tree.Searched {
 	}
 	return &tree.Searched{Filter: filter}
 }
+
+func TestAConditionThatExceedsTheWorkLimitSelectsNoBranch(t *testing.T) {
+	const entries = 1000
+	members := map[string]tree.Value{}
+	for i := range entries {
+		members[fmt.Sprint("k", i)] = parseValue(t, `{"n":0}`)
+	}
+	holds := protocol.Condition{Kind: protocol.CondResult, Query: searchedFor(t, 1).Filter.At(tree.Path{"map"}), Sum: protocol.SumResult(tree.IntValue(0), true)}
+	for level, want := range map[protocol.Level]protocol.Code{protocol.UndecidedLevel - 1: protocol.CodeOK, protocol.UndecidedLevel: protocol.CodeTooLarge} {
+		d := newDriver(t, level)
+		d.must(write(protocol.OpSet, tree.ObjectValue(members), "map"))
+		conditions := slices.Repeat([]protocol.Condition{holds}, MaxQueryWork/entries+1)
+		answer, _ := d.send(d.encode(protocol.Transaction{Conditions: conditions, HasElse: true, Else: []protocol.Operation{set(t, "other", "1")}}))
+		if answer.Code != want || d.item("other").Exists() != (want == protocol.CodeOK) {
+			t.Errorf("level %d: got %+v, want %v", level, answer, want)
+		}
+	}
+}

@@ -180,6 +180,10 @@ const NoNewDataLevel Level = 10
 // It is exported for gstate's own packages.
 const SearchLevel Level = 10
 
+// UndecidedLevel is the feature level from which a condition that exceeds a limit rejects its command. Below it, such
+// a condition selects the else branch.
+const UndecidedLevel Level = 10
+
 // DisplacedKeyLevel is the feature level from which a displaced idempotency key leaves its hash; see fsm/idempotency_displaced.go.
 const DisplacedKeyLevel Level = 10
 
