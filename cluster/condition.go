@@ -95,8 +95,8 @@ func Held(path tree.Path, token uint64) Condition {
 // fails with [ErrTooLarge].
 //
 // The members know no Go types. With a query from [Map.Query] or [Group.Query], the write therefore fails with [ErrInvalid]
-// if an entry stores a field of the filter or order under a key in another case; see [Map.Migrate]. A [Transaction] with Else
-// misses the first such key until this node has applied it, and so does any write until the last member has been upgraded from v0.11.0.
+// if an entry stores a field of the filter or order under a key in another case; see [Map.Migrate]. Until the last
+// member has been upgraded from v0.11.0, the write misses the first such key if this node has not applied it yet.
 func Matches(query tree.Query, result any) Condition {
 	converted, err := tree.ValueOf(result)
 	return Condition{condition: protocol.Condition{Kind: protocol.CondResult, Query: query, Sum: protocol.SumResult(converted, true)}, err: err}

@@ -14,3 +14,13 @@ func (d *Draft) evalSearched(c *protocol.Condition) bool {
 	d.cost.finished += int64(before-d.searches.Work) * protocol.QueryWorkCost
 	return unchanged
 }
+
+// decidingConditions returns the number of conditions that select the branch of t. The searches at the end of the list do not,
+// because a search can fail although its result is the same. Both branches require them.
+func decidingConditions(t *protocol.Transaction) int {
+	n := len(t.Conditions)
+	for t.HasElse && n > 0 && t.Conditions[n-1].Kind == protocol.CondSearched {
+		n--
+	}
+	return n
+}

@@ -57,3 +57,26 @@ func TestAConditionThatExceedsTheWorkLimitSelectsNoBranch(t *testing.T) {
 		}
 	}
 }
+
+func TestBothBranchesRequireTheFinalSearches(t *testing.T) {
+	d := newDriver(t, protocol.SearchLevel)
+	d.must(set(t, "map.a.n", "1"))
+	search := func(n int) protocol.Condition { // every entry is newer
+		return protocol.Condition{Kind: protocol.CondSearched, Path: tree.Path{"map"}, Searched: searchedFor(t, n)}
+	}
+	holds, fails := protocol.Condition{Kind: protocol.CondExists, Path: tree.Path{"map"}}, protocol.Condition{Kind: protocol.CondMissing, Path: tree.Path{"map"}}
+	for i, c := range []struct {
+		conditions []protocol.Condition
+		want       protocol.Answer
+	}{
+		{[]protocol.Condition{holds, search(2)}, protocol.Answer{}},
+		{[]protocol.Condition{fails, search(2)}, protocol.Answer{At: 1, Else: true}},
+		{[]protocol.Condition{holds, search(2), search(1)}, protocol.Answer{Code: protocol.CodeConflict, At: 3}},
+		{[]protocol.Condition{fails, search(1)}, protocol.Answer{Code: protocol.CodeConflict, At: 2}},
+	} {
+		got, _ := d.send(d.encode(protocol.Transaction{Conditions: c.conditions, HasElse: true}))
+		if got.Code != c.want.Code || got.At != c.want.At || got.Else != c.want.Else {
+			t.Errorf("case %d: got %+v, want %+v", i, got, c.want)
+		}
+	}
+}

@@ -17,6 +17,8 @@ type Searched struct {
 	Found []string
 	// Low and High are exclusive bounds on the keys. Nil means no bound.
 	Low, High *string
+	// OnlySpelling makes a changed entry count only if it has a key of one of Filter's fields in another case.
+	OnlySpelling bool
 }
 
 // SearchedBy returns what [Find] depends on, and takes as long as Find. It returns false if the search fails, if the
@@ -65,18 +67,49 @@ func searchedBy(typ reflect.Type, t *Tree, p Path, search Search, indexes []Inde
 // SearchedFields returns a Searched that tests the same fields as the filter and order of q, but that no entry satisfies. So
 // its check fails only for a changed entry that q may read differently than a Go type does.
 func (internals) SearchedFields(q Query) (Searched, error) {
+	which := q.outermost()
+	return searchedFields(which.operands(), which.match)
+}
+
+// SearchedSpelling returns a Searched whose check fails only if a changed entry of q has a field of its filter or order under
+// a key in another case. It applies to the path of q without its last up keys, so the item of q need not exist.
+func (internals) SearchedSpelling(q Query, up int) (Searched, error) {
+	which := q.outermost()
+	var fields []operand
+	for _, o := range which.operands() {
+		if o.spelling == nil {
+			continue
+		}
+		for len(o.path) > 0 && o.spelling.structs[len(o.path)-1] == nil { // the case of a map's key matters
+			o.path = o.path[:len(o.path)-1]
+		}
+		fields = append(fields, o)
+	}
+	var entries pattern
+	for _, key := range q.at[len(q.at)-up:] {
+		entries = append(entries, segment{key: key})
+	}
+	if up > 0 && which.match == nil {
+		entries = append(entries, segment{wild: anyKey})
+	}
+	searched, err := searchedFields(fields, append(entries, which.match...))
+	searched.OnlySpelling = true
+	return searched, err
+}
+
+// searchedFields returns a Searched that tests fields in the matches of entries, or in the children if that is empty.
+func searchedFields(fields []operand, entries pattern) (Searched, error) {
 	never := []Condition{Not(Condition{})} // a query has no empty "$or"
 	seen := map[string]bool{}
-	which := q.outermost()
-	for _, o := range which.operands() {
+	for _, o := range fields {
 		name := o.String()
 		if !seen[name] {
 			seen[name], never = true, append(never, Field(name).In())
 		}
 	}
 	shape := Count().Where(Or(never...))
-	if which.match != nil {
-		shape = shape.Match(which.match.String())
+	if len(entries) > 0 {
+		shape = shape.Match(entries.String())
 	}
 	filter, err := Subtree(nil).Select(shape)
 	return Searched{Filter: filter}, err

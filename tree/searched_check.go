@@ -46,6 +46,9 @@ func (c *SearchCheck) Unchanged(draft *Edit, p Path, s *Searched, since uint64) 
 	which := s.Filter.outermost()
 	operands, e := which.where.appendOperands(nil), &evaluation{root: draft.root, meter: limit(c.Work)}
 	affected := c.anyChanged(e, entries, since, which.match, func(entry *record) bool {
+		if s.OnlySpelling {
+			return slices.ContainsFunc(operands, func(o operand) bool { return e.meetsOtherCase(Item{rec: entry}, o) })
+		}
 		return s.covers(entry.key) && e.mayMatch(entry, which.where, operands)
 	})
 	c.Work = max(e.left, 0)
@@ -109,11 +112,25 @@ func (e *evaluation) mayMatch(entry *record, where condition, operands []operand
 // has a key of o in another case, which a Go type reads, or if o meets a link, whose target the transaction may have
 // written. It also reports true if the work is exhausted.
 func (e *evaluation) mayMisread(item Item, o operand) bool {
+	if e.meetsOtherCase(item, o) {
+		return true
+	}
+	for _, name := range o.path {
+		if item.Kind() == Link {
+			return true
+		}
+		item, _ = item.Child(name)
+	}
+	return !o.key && item.HasLinks()
+}
+
+// meetsOtherCase reports whether item has a key of o in another case, or the work is exhausted.
+func (e *evaluation) meetsOtherCase(item Item, o operand) bool {
 	if !e.step(1) {
 		return true
 	}
 	for _, name := range o.path {
-		if item.Kind() == Link || !e.step((1+item.Len())*keySteps(name)) {
+		if !e.step((1 + item.Len()) * keySteps(name)) {
 			return true
 		}
 		for key := range item.Children() {
@@ -123,5 +140,5 @@ func (e *evaluation) mayMisread(item Item, o operand) bool {
 		}
 		item, _ = item.Child(name)
 	}
-	return !o.key && item.HasLinks()
+	return false
 }

@@ -192,7 +192,8 @@ type Transaction struct {
 	// effect.
 	Operations []Operation
 	// Else is applied instead of Operations if a condition fails. It must be empty
-	// unless HasElse is true.
+	// unless HasElse is true. A CondSearched at the end of Conditions rejects the command instead,
+	// and from feature level 10 so does a condition that exceeds a limit.
 	Else []Operation
 	// HasElse enables the else branch, which may be empty. Without it, a failed
 	// condition rejects the command.

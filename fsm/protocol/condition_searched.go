@@ -25,7 +25,7 @@ func appendSearched(dst []byte, s *tree.Searched) []byte {
 	for _, key := range s.Found {
 		dst = appendText(dst, key)
 	}
-	return appendBound(appendBound(dst, s.Low), s.High)
+	return append(appendBound(appendBound(dst, s.Low), s.High), FlagByte(s.OnlySpelling))
 }
 
 func appendBound(dst []byte, key *string) []byte {
@@ -37,7 +37,7 @@ func appendBound(dst []byte, key *string) []byte {
 }
 
 func decodeSearched(d *Decoder) *tree.Searched {
-	return &tree.Searched{Filter: d.query(), Found: ReadList(d, maxFound, decodeText), Low: decodeBound(d), High: decodeBound(d)}
+	return &tree.Searched{Filter: d.query(), Found: ReadList(d, maxFound, decodeText), Low: decodeBound(d), High: decodeBound(d), OnlySpelling: d.Flag()}
 }
 
 func decodeBound(d *Decoder) *string {
@@ -59,6 +59,7 @@ func (e *Estimator) searched() {
 			e.Bytes(e.Uvarint())
 		}
 	}
+	e.byte()
 }
 
 func appendText(dst []byte, text string) []byte {

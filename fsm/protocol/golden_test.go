@@ -60,9 +60,11 @@ func TestEntryFormatV1(t *testing.T) {
 func TestSearchedIsEncodedAndNeedsItsLevel(t *testing.T) {
 	bounded := searchedFor(t, 1)
 	bounded.Found, bounded.Low, bounded.High = []string{"b", "c"}, new(""), new("c")
+	spelling := searchedFor(t, 2)
+	spelling.OnlySpelling = true
 	want := Transaction{Conditions: []Condition{
 		{Kind: CondSearched, Path: tree.Path{"a"}, Revision: 300, Searched: bounded},
-		{Kind: CondSearched, Path: tree.Path{"a"}, Revision: 300, Searched: searchedFor(t, 2)},
+		{Kind: CondSearched, Path: tree.Path{"a"}, Revision: 300, Searched: spelling},
 	}}
 	mustBeGolden(t, "command_searched.v1", transactionCommand(Header{4096, 300, 299}, want))
 	got, err := DecodeCommand(golden(t, "command_searched.v1"))

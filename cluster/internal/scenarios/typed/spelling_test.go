@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -264,25 +265,74 @@ func TestMatchesDoesNotOverlookAKeyInAnotherCase(t *testing.T) {
 		"a stored key":            {`{"b":{"Blocked":true}}`, ``, cluster.ErrInvalid},
 		"a concurrent key":        {unblocked, `{"b":{"Blocked":true}}`, cluster.ErrInvalid},
 		"a concurrent map":        {``, `{"b":{"Blocked":true}}`, cluster.ErrInvalid},
+		"a map that was null":     {`null`, `{"b":{"Blocked":true}}`, cluster.ErrInvalid},
 		"a concurrent match":      {unblocked, `{"b":{"blocked":true}}`, cluster.ErrConflict},
 		"another field":           {unblocked, `{"b":{"UserID":1}}`, nil},
 		"a new map without match": {``, unblocked, nil},
 	} {
+		for variant, v := range map[string]struct {
+			otherwise []cluster.Op
+			group     bool
+		}{"plain": {}, "with Else": {otherwise: []cluster.Op{}}, "of a group": {[]cluster.Op{}, true}} {
+			t.Run(name+", "+variant, func(t *testing.T) {
+				clustertest.Run(t, 3, func(t *testing.T, nodes *clustertest.Cluster) {
+					ctx, root, follower := t.Context(), tree.Path{"tenants", "acme", "records"}, nodes.Followers()[0]
+					node := nodes.Node(follower)
+					if c.stored != "" {
+						scenarios.Must(node.Put(ctx, root, json.RawMessage(c.stored)))
+					}
+					if c.unseen != "" {
+						nodes.Lag(follower, 100*time.Millisecond)
+						scenarios.Must(nodes.Node(nodes.Leader()).Set(ctx, root, json.RawMessage(c.unseen)))
+					}
+					query := cluster.NewMap[retagged](node, root).Query
+					if v.group {
+						query = scenarios.Must(cluster.NewGroup[retagged](node, "tenants.*.records")).Query
+					}
+					blocked := scenarios.Must(query(tree.Field("blocked").Equals(true)))
+					open := cluster.Put(tree.Path{"open"}, true).If(cluster.Matches(blocked, map[string]retagged{}))
+					result, err := node.Decide(ctx, cluster.Transaction{Then: []cluster.Op{open}, Else: v.otherwise})
+					if result.Else {
+						err = cluster.ErrConflict
+					}
+					if !errors.Is(err, c.want) {
+						t.Errorf("got %v, want %v", err, c.want)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestMatchesDoesNotWaitForABusyEntry(t *testing.T) {
+	type room struct {
+		Owner   tree.Value      `json:"owner"`
+		Members map[string]bool `json:"members"`
+	}
+	for name, where := range map[string]tree.Condition{
+		"a link":                      tree.Field("owner.name").Equals("Bert"),
+		"a map's key in another case": tree.Field("members.anna").Equals(true),
+	} {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, 3, func(t *testing.T, nodes *clustertest.Cluster) {
-				ctx, root, follower := t.Context(), tree.Path{"records"}, nodes.Followers()[0]
-				node := nodes.Node(follower)
-				if c.stored != "" {
-					scenarios.Must(node.Put(ctx, root, json.RawMessage(c.stored)))
-				}
-				if c.unseen != "" {
-					nodes.Lag(follower, 100*time.Millisecond)
-					scenarios.Must(nodes.Node(nodes.Leader()).Set(ctx, root, json.RawMessage(c.unseen)))
-				}
-				blocked := scenarios.Must(cluster.NewMap[retagged](node, root).Query(tree.Field("blocked").Equals(true)))
-				_, err := node.Put(ctx, tree.Path{"open"}, true, cluster.Matches(blocked, map[string]retagged{}))
-				if !errors.Is(err, c.want) {
-					t.Errorf("got %v, want %v", err, c.want)
+				ctx, follower := testcluster.Within(t, time.Second), nodes.Followers()[0]
+				leader, node, busy := nodes.Node(nodes.Leader()), nodes.Node(follower), tree.Path{"rooms", "a"}
+				scenarios.Must(node.Apply(ctx, cluster.Put(tree.Path{"users", "anna", "name"}, "Anna"),
+					cluster.Put(busy.Child("owner"), tree.Path{"users", "anna"}), cluster.Put(busy.Child("members", "Anna"), true)))
+				nodes.Lag(follower, 50*time.Millisecond)
+				var writer sync.WaitGroup
+				defer writer.Wait()
+				writer.Go(func() {
+					for ctx.Err() == nil {
+						_, _ = leader.Apply(ctx, cluster.Add(busy.Child("visits"), 1))
+						time.Sleep(10 * time.Millisecond)
+					}
+				})
+				time.Sleep(100 * time.Millisecond)
+				query := scenarios.Must(cluster.NewMap[room](node, busy[:1]).Query(where))
+				_, err := node.Put(ctx, tree.Path{"open"}, true, cluster.Matches(query, map[string]room{}))
+				if err != nil {
+					t.Error(err)
 				}
 			})
 		})

@@ -22,7 +22,6 @@ func isTyped(c protocol.Condition) bool {
 }
 
 // spellingGuards returns the conditions under which the members evaluate the typed queries of command as this node does.
-// A command with an else branch gets none, because their failure would select that branch.
 func spellingGuards(state *fsm.State, command *protocol.Transaction) (guards []protocol.Condition, err error) {
 	for _, c := range command.Conditions {
 		if !isTyped(c) {
@@ -32,23 +31,29 @@ func spellingGuards(state *fsm.State, command *protocol.Transaction) (guards []p
 			return nil, fmt.Errorf("%w: an entry of %v stores a field of the condition's query under a key in another case; migrate the entries, or use Transact",
 				tree.ErrInvalid, c.Query.Path())
 		}
-		if state.Level >= protocol.SearchLevel && !command.HasElse {
-			guards = append(guards, spellingGuard(state.Tree, c.Query))
+		if state.Level < protocol.SearchLevel {
+			continue
 		}
+		guard, err := spellingGuard(state.Tree, c.Query)
+		if err != nil {
+			return nil, err
+		}
+		guards = append(guards, guard)
 	}
 	return guards, nil
 }
 
 // spellingGuard returns a condition that fails if an entry of query comes to have a key in another case after t.
-func spellingGuard(t *tree.Tree, query tree.Query) protocol.Condition {
-	entries, exists := t.Get(query.Path())
-	if !exists {
-		return protocol.Condition{Kind: protocol.CondMissing, Path: query.Path()}
+// It is always a search, because the failure of another kind would select an else branch.
+func spellingGuard(t *tree.Tree, query tree.Query) (protocol.Condition, error) {
+	path := query.Path()
+	object, item := 0, t.Root() // a search needs an object, and the entries may have none yet
+	for i, key := range path {
+		item, _ = item.Child(key)
+		if fsm.IsRecord(item) {
+			object = i + 1
+		}
 	}
-	fields, err := tree.Internals.SearchedFields(query)
-	guard := protocol.Condition{Kind: protocol.CondSearched, Path: query.Path(), Revision: t.Revision(), Searched: &fields}
-	if err != nil || entries.Kind() != tree.Object || guard.Validate() != nil {
-		guard.Kind, guard.Searched = protocol.CondUnmodified, nil
-	}
-	return guard
+	spelling, err := tree.Internals.SearchedSpelling(query, len(path)-object)
+	return protocol.Condition{Kind: protocol.CondSearched, Path: path[:object], Revision: t.Revision(), Searched: &spelling}, err
 }
