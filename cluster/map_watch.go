@@ -66,7 +66,8 @@ func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Map
 // No part of an event shows another entry: the embedded [Event] describes a map that has only the selected entries.
 // It has no Value, as with [OnlyChanges], and its Results may visit every entry. Its Expelled lists only deletions
 // that have changed a selected entry, and its Reasons only the causes of writes to the entries that have changed. For a consumer
-// that lags beyond the recent changes in memory, which are a few thousand, Reasons can also have the causes of other writes to the map.
+// that lags beyond the recent changes in memory, which are a few thousand, [ReasonWrite] can stand for [ReasonTransaction],
+// and an entry that was written and then deleted automatically can have only the reason of that deletion.
 //
 // The filter follows no links. Changes of other entries can delay a [Progress] event by up to one more interval.
 // If Find would reject the condition, the watch ends with that error.

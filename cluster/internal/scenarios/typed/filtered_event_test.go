@@ -228,8 +228,56 @@ func TestALaggingFilteredWatchDoesNotWaitForTheHistory(t *testing.T) {
 		defer c.Heal()
 		began := time.Now()
 		event, err, _ := next()
-		if err != nil || time.Since(began) > time.Second || len(event.Changes) != 3 || event.Reasons.String() != "write, transaction" {
+		if err != nil || time.Since(began) > time.Second || len(event.Changes) != 3 || !event.Reasons.Has(cluster.ReasonWrite) {
 			t.Errorf("got %d changes, the reasons %q and the error %v after %v", len(event.Changes), event.Reasons, err, time.Since(began))
+		}
+	})
+}
+
+func TestALaggingFilteredEventHasNoReasonOfAnotherEntry(t *testing.T) {
+	type job struct {
+		Tenant string `json:"tenant"`
+	}
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, node, root := t.Context(), c.Node("a"), tree.Path{"jobs"}
+		cases := map[string]struct {
+			write cluster.Op
+			want  string
+		}{
+			"edited":  {cluster.Put(root.Child("edited", "n"), 1), "write"},
+			"deleted": {cluster.Delete(root.Child("deleted")), "write"},
+			"expired": {cluster.Expire(root.Child("expired"), time.Second), "lease"},
+			"reduced": {cluster.Expire(root.Child("reduced", "part"), time.Second), "lease"},
+		}
+		for tenant := range cases {
+			scenarios.MustApply(t, node, cluster.Put(root.Child(tenant), job{tenant}), cluster.Put(root.Child(tenant, "part"), 1))
+		}
+		watches := map[string]func() (cluster.MapEvent[job], error, bool){}
+		for tenant := range cases {
+			next, stop := iter.Pull2(cluster.NewMap[job](node, root).WatchWhere(ctx, tree.Field("tenant").HasPrefix(tenant)))
+			defer stop()
+			next()
+			watches[tenant] = next
+		}
+		scenarios.MustApply(t, node, cluster.Put(root.Child("x"), job{"foreign"}), cluster.Put(root.Child("y"), job{"foreign"}))
+		for _, c := range cases {
+			scenarios.MustApply(t, node, c.write)
+		}
+		time.Sleep(5 * time.Second)
+		var writers sync.WaitGroup
+		for writer := range 100 {
+			writers.Go(func() {
+				for i := range 120 { // more changes than a node keeps in memory
+					scenarios.Must(node.Put(ctx, tree.Path{"other", fmt.Sprint(writer)}, i))
+				}
+			})
+		}
+		writers.Wait()
+		for tenant, c := range cases {
+			event, err, _ := watches[tenant]()
+			if err != nil || event.Reasons.String() != c.want {
+				t.Errorf("%s: got the reasons %q and the error %v, want %q", tenant, event.Reasons, err, c.want)
+			}
 		}
 	})
 }
