@@ -52,23 +52,29 @@ func (d *Draft) checkProtection(o protocol.Operation, kept keptItems) error {
 	return nil
 }
 
-// checkNotEntry returns ErrRecipeInUse if the item at path is the entry of a recipe. depth is [protocol.Operation].Protected.
+// checkNotEntry returns ErrRecipeInUse if the item at path is an entry of a recipe: a leased or owned item that lies
+// below the recipe that the caller has named, or is a child of a live recipe. depth is [protocol.Operation].Protected,
+// the length of the named recipe's path.
 func (d *Draft) checkNotEntry(path tree.Path, depth int) error {
-	if depth >= len(path) {
+	if depth >= len(path) { // the caller has waived the check
 		return nil
 	}
 	parent := path[:len(path)-1]
 	recipe, _ := d.declarations().covering(parent)
-	named := recipe.Class != protocol.ClassData && len(recipe.Path) == depth
-	if !named && (recipe.Class != protocol.ClassLive || len(recipe.Path) < len(parent)) {
+	belowNamedRecipe := recipe.Class != protocol.ClassData && len(recipe.Path) == depth
+	childOfLiveRecipe := recipe.Class == protocol.ClassLive && len(recipe.Path) == len(parent)
+	if !belowNamedRecipe && !childOfLiveRecipe {
 		return nil
 	}
 	_, record := findRecord(d.lifetimes.records(), path, true)
-	if (hasLease(record) || has(record, fieldOwners)) && d.alive(decodeLifetime(record)) {
+	if isLeasedOrOwned(record) && d.alive(decodeLifetime(record)) {
 		return protocol.ErrRecipeInUse
 	}
 	return nil
 }
+
+// isLeasedOrOwned reports whether a lifetime record has a lease or an owner, as that of a recipe's entry does.
+func isLeasedOrOwned(record tree.Item) bool { return hasLease(record) || has(record, fieldOwners) }
 
 // hasLeafOn reports whether the item at path, or an ancestor of it, is a leaf other than null.
 func (d *Draft) hasLeafOn(path tree.Path) bool {
@@ -97,15 +103,7 @@ func (d *Draft) inArray(path tree.Path) bool {
 // addsLifetime reports whether the lifetime operation o would succeed, and do more than renew or replace
 // a rule that its item already has.
 func (d *Draft) addsLifetime(o protocol.Operation) bool {
-	find := func(path tree.Path) (key string, record tree.Item, exists bool) {
-		item, exists := d.edit.Get(path)
-		key, record = findRecord(d.lifetimes.records(), path, true)
-		if decodeFields(record).created != item.Created() {
-			record = tree.Item{} // of an earlier item
-		}
-		return key, record, exists
-	}
-	_, record, exists := find(o.Path)
+	_, record, exists := d.currentRecord(o.Path)
 	if !exists {
 		return false
 	}
@@ -114,15 +112,29 @@ func (d *Draft) addsLifetime(o protocol.Operation) bool {
 	case protocol.OpExpire:
 		return !hasLease(record)
 	case protocol.OpEphemeral:
-		return owners.Position(sessionPrefix) == owners.Len() // the keys of sessions sort last
+		hasSession := owners.Position(sessionPrefix) < owners.Len() // the keys of sessions sort last
+		return !hasSession
 	case protocol.OpKeepWhile:
-		ownerKey, owner, exists := find(o.Keeper)
-		link, linked := owners.Child(ownerKey)
-		return exists && !(linked && owner.Exists() && uint64(link.Value().Int()) == decodeFields(owner).created)
+		ownerKey, ownerRecord, ownerExists := d.currentRecord(o.Keeper)
+		link, linked := owners.Child(ownerKey) // holds the revision that created the owner
+		alreadyOwned := linked && ownerRecord.Exists() && uint64(link.Value().Int()) == decodeFields(ownerRecord).created
+		return ownerExists && !alreadyOwned
 	case protocol.OpOnLeave:
 		return len(o.Leave) > 0 && !has(record, fieldOnLeave)
+	default: // OpDeleteWhenEmpty
+		return decodeFields(record).empty != markedObject
 	}
-	return decodeFields(record).empty != markedObject
+}
+
+// currentRecord returns the lifetime record of the item at path, the record's key, and whether the item exists.
+// It ignores a record that an earlier item at the same path has left.
+func (d *Draft) currentRecord(path tree.Path) (key string, record tree.Item, itemExists bool) {
+	item, itemExists := d.edit.Get(path)
+	key, record = findRecord(d.lifetimes.records(), path, true)
+	if decodeFields(record).created != item.Created() {
+		record = tree.Item{}
+	}
+	return key, record, itemExists
 }
 
 // checkRecipesSurvive returns ErrRecipeInUse if the value of o would remove an entry of a live recipe at or below
@@ -154,40 +166,50 @@ func valueByKey(o *protocol.Operation) tree.Value {
 	return tree.ObjectValue(members)
 }
 
-// checkEntriesSurvive is checkRecipesSurvive for one node of a trie, whose item at path gets value. Below the recipe's
-// path, node remains the recipe's leaf. It may write to the spare capacity of path.
+// checkEntriesSurvive is like checkRecipesSurvive, for one node of a trie of declarations. item is at path, and gets value.
+// merged reports that an object is merged into item instead of replacing it. A leaf of the trie is a recipe, and
+// remains the node for all paths below that recipe. The function may write to the spare capacity of path.
 func (d *Draft) checkEntriesSurvive(path tree.Path, node, item tree.Item, value tree.Value, merged bool, kept keptItems) error {
 	err := d.cost.spend(protocol.LookupCost)
-	if err != nil || item.Len() == 0 || node.IsLeaf() && classOf(node) != protocol.ClassLive {
+	if err != nil {
 		return err
 	}
+	inRecipe := node.IsLeaf()
+	if item.Len() == 0 || inRecipe && classOf(node) != protocol.ClassLive {
+		return nil // there are no entries to lose
+	}
 	switch {
-	case merged && value.Kind() == tree.Object:
+	case merged && value.Kind() == tree.Object: // only the children that value names can change
 		for key, member := range value.Members() {
-			below := node
-			if !node.IsLeaf() {
-				below, _ = node.Child(key)
+			childNode := node
+			if !inRecipe {
+				childNode, _ = node.Child(key)
 			}
-			if child, _ := item.Child(key); below.Exists() && err == nil {
-				err = d.checkEntriesSurvive(append(path, key), below, child, member, true, nil)
+			if !childNode.Exists() {
+				continue
+			}
+			child, _ := item.Child(key)
+			err = d.checkEntriesSurvive(append(path, key), childNode, child, member, true, nil)
+			if err != nil {
+				return err
 			}
 		}
-	case node.IsLeaf():
+	case inRecipe: // value replaces the recipe's item, or a part of it
 		return d.checkEntriesIn(path, item, value, kept)
-	default:
-		for key, below := range node.Children() {
+	default: // value replaces an ancestor of recipes
+		for key, childNode := range node.Children() {
 			if kept.covers(tree.Path{key}) {
 				continue
 			}
 			child, _ := item.Child(key)
 			member, _ := value.Get(key)
-			err = d.checkEntriesSurvive(append(path, key), below, child, member, false, kept[key])
+			err = d.checkEntriesSurvive(append(path, key), childNode, child, member, false, kept[key])
 			if err != nil {
-				break
+				return err
 			}
 		}
 	}
-	return err
+	return nil
 }
 
 // checkEntriesIn returns ErrRecipeInUse if value lacks a leased or owned descendant of item, which is at root,
@@ -195,14 +217,14 @@ func (d *Draft) checkEntriesSurvive(path tree.Path, node, item tree.Item, value 
 func (d *Draft) checkEntriesIn(root tree.Path, item tree.Item, value tree.Value, kept keptItems) error {
 	return d.checkRecords(root, item, func(path tree.Path, record tree.Item) error {
 		below := path[len(root):]
-		if (hasLease(record) || has(record, fieldOwners)) && !hasMember(value, below) && !kept.covers(below) && d.alive(decodeLifetime(record)) {
+		if isLeasedOrOwned(record) && !hasMember(value, below) && !kept.covers(below) && d.alive(decodeLifetime(record)) {
 			return protocol.ErrRecipeInUse
 		}
 		return nil
 	})
 }
 
-// checkRecords is like visitRecords, but pays for the visits first, and returns the first error of check.
+// checkRecords is like visitRecords, but charges the cost of the visits first, and returns the first error of check.
 func (d *Draft) checkRecords(root tree.Path, item tree.Item, check func(path tree.Path, record tree.Item) error) error {
 	records := d.lifetimes.records()
 	keys, _ := rangeOf(root)
