@@ -29,6 +29,7 @@ func randomSeatWrite(r *rand.Rand) Op {
 
 // The oracle runs the same steps on the later tree.
 func TestValidatedAttemptWouldLearnTheSameAgain(t *testing.T) {
+	tier.Long(t)
 	var queries []tree.Query
 	for _, text := range []string{
 		`hall.seats[free = true limit 1] $key`, `hall.seats[free = true] $count`, `hall.seats[] $count`, `hall.seats[free = true] {note}`,

@@ -17,6 +17,7 @@ import (
 
 // A double negation selects the same entries, but has no route. Each routed watch has such a twin as its oracle.
 func TestRoutedWatchesYieldTheEventsOfUnroutedOnes(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(tier.Pick(6, 400)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { newRouteTrial(t, seed).run() })

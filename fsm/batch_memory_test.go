@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -39,6 +40,7 @@ func TestBatchAllocatesNoMoreForSeveralEntries(t *testing.T) {
 }
 
 func TestChangeRetainsNothingForCommandsWithoutEffect(t *testing.T) {
+	tier.Long(t)
 	const batches = 50
 	for _, entries := range []int{1, 8} {
 		var kept [][]Change

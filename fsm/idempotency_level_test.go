@@ -39,6 +39,7 @@ func viewKeys(s State, keys []protocol.Key) keyView {
 
 // One machine stays at level 7. The other is raised at a random entry, and now and then continues from a snapshot.
 func TestInlineKeysBehaveAsSplitKeys(t *testing.T) {
+	tier.Long(t)
 	codes := map[protocol.Code]int{}
 	for seed := range uint64(tier.Pick(8, 200)) {
 		plan, random := newKeyedPlan(t, seed, 1000), rand.New(rand.NewPCG(seed, 1))
@@ -250,6 +251,7 @@ func TestReadersFindKeysWhileTheyAreDisplaced(t *testing.T) {
 }
 
 func TestKeyMemoryCoversTheHeap(t *testing.T) {
+	tier.Long(t)
 	const capacity, slack = 2 << 20, 24 << 10
 	for _, callers := range []uint64{1, protocol.KeyCallers} {
 		base, w := liveHeap(), newKeyedWriter(t, protocol.InlineKeyLevel, callers, capacity)

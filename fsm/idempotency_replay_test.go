@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -81,6 +82,7 @@ func (p keyedPlan) logs(level protocol.Level) []*raft.Log {
 
 // The hashes are those of release 5bf3641a, and cover each response and a snapshot after every 50 entries. Never change them.
 func TestKeysReplayAsInTheRelease(t *testing.T) {
+	tier.Long(t)
 	for level, want := range map[protocol.Level]string{4: "564db4dca310289f43e7d729", 5: "30bdfd451d2d8a2585c91448", 7: "abb66140db83b922a5f50d34"} {
 		sum := sha256.New()
 		for seed := range uint64(4) {

@@ -99,6 +99,7 @@ func uncharged(s State) int64 {
 // another order between ticks. Sizes are rounded, which the comparisons allow for. The seeds take turns
 // among the memory models and the layouts of lifetimes.
 func TestAdmissionNeverChargesLessThanTheGrowth(t *testing.T) {
+	tier.Long(t)
 	const rounding = 32
 	succeeded := map[protocol.OperationKind]bool{}
 	for seed := range uint64(tier.Pick(6, 200)) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -99,6 +100,7 @@ func lifetimeKinds(path tree.Path) map[string][]protocol.Operation {
 }
 
 func TestRemovalFreesLifetimes(t *testing.T) {
+	tier.Long(t)
 	const n = 100
 	each := func(o func(key string) protocol.Operation) []protocol.Operation {
 		return series(n, func(i int) protocol.Operation { return o(strconv.Itoa(n - 1 - i)) })
@@ -138,6 +140,7 @@ func longPath(top string, i int) tree.Path {
 }
 
 func TestTicksFinishTheSweepsOfLargeRemovals(t *testing.T) {
+	tier.Long(t)
 	d := newDriver(t, protocol.KnownLevel)
 	d.must(write(protocol.OpSet, tree.Value{}, "owner"))
 	for i := range 300 {

@@ -5,10 +5,12 @@ import (
 	"io"
 	"testing"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/mutants"
 )
 
 func TestSharesSelectEachMutantOnce(t *testing.T) {
+	tier.Long(t)
 	all, err := mutants.All()
 	if err != nil {
 		t.Fatal(err)

@@ -161,6 +161,7 @@ func (v viewTrial) follow(q Query, index Query, want func(*Tree) Value) {
 }
 
 func TestSearchAndCountQueriesAgreeWithFind(t *testing.T) {
+	tier.Long(t)
 	pattern, err := Internals.ParseGroup("hooks.*.of")
 	must(t, err)
 	for seed := range uint64(tier.Pick(60, 1500)) {

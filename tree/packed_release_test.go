@@ -86,6 +86,7 @@ func describeNarrow(t *testing.T, w io.Writer, i Item) {
 // At scale 2 they are those of release 21d5edaf, with its names for the estimates in describeNarrow.
 // Never change them: the logs of those releases must replay to the same state.
 func TestPackingChangesNothingThatAReleaseReports(t *testing.T) {
+	tier.Long(t)
 	var queries []Query
 	for _, text := range []string{`a.b`, `a[] {a, b {a}}`, `b[a.b = 1] {a[]}`, `a.a[b > 1]`} {
 		q, err := ParseQueryText(text)

@@ -173,6 +173,7 @@ func (c *listCache) Find(near func(Index) bool) Index {
 }
 
 func TestPlansMatchAScan(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(tier.Pick(8, 400)) {
 		w, edit := newPlanWorld(t, seed)
 		trees := []*Tree{edit.Tree()}

@@ -121,6 +121,7 @@ func describeRandomEdits(t *testing.T, seed uint64, portable, native io.Writer) 
 
 // The hashes cover what v0.9.0 computes, whose records keep a leaf and children in separate fields.
 func TestLayoutOfRecordsChangesNothingThatAReleaseReports(t *testing.T) {
+	tier.Long(t)
 	for _, c := range []struct {
 		seeds            uint64
 		portable, native string

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"testing"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -152,6 +153,7 @@ func TestHalfAMillionRecordsFitInAQuarterOfAGibibyte(t *testing.T) {
 }
 
 func TestNestedRecordTakesAtMostTwiceTheMemoryOfAFlatOne(t *testing.T) {
+	tier.Long(t)
 	flatHeap, flatEstimate := recordMemory(t, accountValue)
 	if heap, estimate := recordMemory(t, customerValue); heap > estimate || heap > 2*flatHeap || estimate > 2*flatEstimate {
 		t.Errorf("a nested record takes %d bytes and is estimated at %d; a flat one %d and %d", heap, estimate, flatHeap, flatEstimate)

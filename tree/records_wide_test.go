@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"example.com/gstate/internal/testkit/samples"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -31,6 +32,7 @@ func setInEach(t *testing.T, e *tree.Edit, value func(int) tree.Value, below ...
 }
 
 func TestWideRecordsCountTheirHeapAndAtMostThreeTimesTheirJSON(t *testing.T) {
+	tier.Long(t)
 	// A cluster that has run for long has revisions of four bytes.
 	later := func(old *tree.Tree) *tree.Edit {
 		e := old.Edit()
@@ -89,6 +91,7 @@ func TestJournalOfSmallWritesDoesNotKeepWideBlocks(t *testing.T) {
 }
 
 func TestResultsDoNotKeepReplacedBlocks(t *testing.T) {
+	tier.Long(t)
 	for name, queries := range map[string]func() []tree.Query{
 		"a field of each record": func() (all []tree.Query) {
 			for i := range wideRecords {
@@ -135,6 +138,7 @@ func TestMatchesOfShortFieldsCountNoMoreInPackedRecords(t *testing.T) {
 }
 
 func TestMatchesInPackedRecordsCountTheirHeap(t *testing.T) {
+	tier.Long(t)
 	for _, key := range []string{"bio", strings.Repeat(`"escapes"`, 8)} {
 		for _, size := range []int{64, 65, 300} {
 			old := setInEach(t, articles(t).Edit(), textOf(size), key)

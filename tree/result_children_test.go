@@ -12,6 +12,7 @@ import (
 
 // TestChildrenFollowRandomWrites compares DiffChildren and DeltasByChild with the values of random queries.
 func TestChildrenFollowRandomWrites(t *testing.T) {
+	tier.Long(t)
 	for seed := range tier.Pick(120, 1000) {
 		w := resultGenerator{rand.New(rand.NewPCG(uint64(seed), 2)), seed%2 == 1}
 		before := New()

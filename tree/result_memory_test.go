@@ -48,6 +48,7 @@ func (p *heapProbe) Write(b []byte) (int, error) { return len(b), p.Err() }
 // TestMemoryEstimatesMatchTheHeap compares the bounds and the estimates with the measured heap, for
 // random trees and queries.
 func TestMemoryEstimatesMatchTheHeap(t *testing.T) {
+	tier.Long(t)
 	const noise = 48 << 10 // includes the buffer of WriteTo
 	// The estimates assume 64-bit pointers, so they exceed a 32-bit heap by up to twice as much.
 	const wider = 64 / strconv.IntSize

@@ -223,6 +223,7 @@ func (k *trackedQuery) updateOrders(w resultGenerator, now *Tree) {
 // TestIncrementalResultsMatchReevaluation checks incremental results against full evaluation, for random trees,
 // writes and queries.
 func TestIncrementalResultsMatchReevaluation(t *testing.T) {
+	tier.Long(t)
 	const steps = 200
 	for seed := range max(cmp.Or(*resultSteps, tier.Pick(4000, 30_000))/steps, 1) {
 		world := resultGenerator{rand.New(rand.NewPCG(uint64(seed), 1)), seed%4 == 3}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // routedRoom is the type of the typed filters of a routeGenerator.
@@ -146,6 +148,7 @@ func (r routedFilter) checkEntry(t *testing.T, axis *Route, tr *Tree, entry *rec
 }
 
 func TestRouteKeysAgreeWithTheFilter(t *testing.T) {
+	tier.Long(t)
 	seen := map[string]int{}
 	for seed := range uint64(60) {
 		g, e := routeGenerator{rand.New(rand.NewPCG(seed, 0))}, New().Edit()

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // vector is one recorded run of the original GState.
@@ -23,6 +25,7 @@ type vector struct {
 // The recorded runs use only set, delete and query, without references. Arrays are compared in
 // order, because the recorder lists a map's children in CompareKeys order.
 func TestRecordedRunsOfTheOriginal(t *testing.T) {
+	tier.Long(t)
 	file, err := os.Open("testdata/gstate-vectors/set-delete-query.jsonl")
 	if err != nil {
 		t.Fatal(err)

@@ -190,6 +190,7 @@ func TestAdvanceExpiresLeases(t *testing.T) {
 
 // TestRandomFaultsAreUndoneAndLoseNothing runs a writer on each node.
 func TestRandomFaultsAreUndoneAndLoseNothing(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, stop := context.WithCancel(t.Context())
 		written := make(chan int)

@@ -104,6 +104,7 @@ func TestFailureReportDescribesMirrors(t *testing.T) {
 }
 
 func TestRandomFaultsReachMirrorsAndLoseNothing(t *testing.T) {
+	tier.Long(t)
 	t.Setenv(clustertest.SeedVariable, "1") // the assertion on the faults depends on the seed
 	failed := outcome(t, func(t testing.TB, c *clustertest.Cluster) {
 		ctx, stop := context.WithCancel(t.Context())

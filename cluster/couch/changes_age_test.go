@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -22,6 +23,7 @@ func readOnly(*http.Request) (web.Rights, error) {
 }
 
 func TestFeedEndsForAgeAndItsClientMissesNothing(t *testing.T) {
+	tier.Long(t)
 	for kind, age := range map[string]time.Duration{"longpoll": 0, "continuous": time.Minute} {
 		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 			apply := func(ops ...cluster.Op) {

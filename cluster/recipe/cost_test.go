@@ -19,6 +19,7 @@ import (
 )
 
 func TestRenewalsShareLogEntries(t *testing.T) {
+	tier.Long(t)
 	for _, kind := range []string{"locks", "members", "jobs"} {
 		t.Run(kind, func(t *testing.T) {
 			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {

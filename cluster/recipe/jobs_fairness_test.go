@@ -44,6 +44,7 @@ func expectDone(t *testing.T, node *cluster.Node, want int) {
 }
 
 func TestInstancesShareTheJobs(t *testing.T) {
+	tier.Long(t)
 	for _, test := range []struct {
 		instances, workers, jobs int
 		gap, length              time.Duration

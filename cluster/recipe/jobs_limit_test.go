@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -69,6 +70,7 @@ func (n unmovingNode) Apply(ctx context.Context, ops ...cluster.Op) (cluster.Res
 }
 
 func TestChainDrainsBesideFailedJobsAtAQuota(t *testing.T) {
+	tier.Long(t)
 	for name, test := range map[string]struct {
 		next recipe.PutOptions
 		want int

@@ -66,6 +66,7 @@ func pause(ctx context.Context, d time.Duration) {
 // TestNeverTwoHoldersAcrossPartitions checks that no two holders' contexts are live at once, that tokens
 // increase with each grant, and that a fenced write is applied only while its holder has the lock.
 func TestNeverTwoHoldersAcrossPartitions(t *testing.T) {
+	tier.Long(t)
 	for seed := range tier.Pick[uint64](1, 2) {
 		onBoth(t, 3, func(t *testing.T, c *testCluster) {
 			random := rand.New(rand.NewPCG(seed, 1))

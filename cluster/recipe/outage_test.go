@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -59,6 +60,7 @@ func longRunning(t *testing.T, node *cluster.Node) map[string]func(context.Conte
 // TestLongRunningRecipesOutlastAnOutage has each function return the error of a write, which arrives before the
 // lease ends. The delay and the timeout of the write decide which error that is.
 func TestLongRunningRecipesOutlastAnOutage(t *testing.T) {
+	tier.Long(t)
 	onBothFast(t, 3, func(t *testing.T, c *testCluster) {
 		id := c.Followers()[0]
 		putInputs(t, c.Node(id), 4)

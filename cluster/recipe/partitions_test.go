@@ -141,6 +141,7 @@ func (f *fleet) current() map[int]*period {
 }
 
 func TestPartitionsFollowTheInstances(t *testing.T) {
+	tier.Long(t)
 	onBothFast(t, 3, func(t *testing.T, c *testCluster) {
 		f := newFleet(t, 12)
 		f.linger, f.cfg.Data = time.Second, "address"
@@ -385,6 +386,7 @@ func TestInstanceWithVeryManyPartitionsRestarts(t *testing.T) {
 
 // TestPartitionsAtScale logs the figures in cluster/bench/README.md in the slow tier.
 func TestPartitionsAtScale(t *testing.T) {
+	tier.Long(t)
 	count, n := tier.Pick(128, 1024), tier.Pick(12, 100)
 	onMembers(t, 3, func(t *testing.T, c *testCluster) {
 		f := newFleet(t, count)

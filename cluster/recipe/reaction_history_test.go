@@ -14,6 +14,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -222,6 +223,7 @@ func expectStored(t *testing.T, c *testCluster, revision uint64, want bool) {
 }
 
 func TestAbandonedReactionStopsHoldingTheHistory(t *testing.T) {
+	tier.Long(t)
 	for name, hold := range map[string]time.Duration{"default": 7 * historyAge, "longer": 12 * historyAge} {
 		t.Run(name, func(t *testing.T) {
 			var log errorLog

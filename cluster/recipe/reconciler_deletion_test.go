@@ -103,6 +103,7 @@ func TestDeletionWithoutAnOwnerGetsItsCall(t *testing.T) {
 }
 
 func TestDeletionAfterItsOwnerCrashedGetsItsCall(t *testing.T) {
+	tier.Long(t)
 	onBoth(t, 3, func(t *testing.T, c *testCluster) {
 		s := newCleaners(t, c)
 		defer s.start("a", nil)()
@@ -116,6 +117,7 @@ func TestDeletionAfterItsOwnerCrashedGetsItsCall(t *testing.T) {
 }
 
 func TestDeletionFollowsItsPartition(t *testing.T) {
+	tier.Long(t)
 	onBothFast(t, 3, func(t *testing.T, c *testCluster) {
 		s := newCleaners(t, c)
 		stop := s.start("a", errCleanup)
@@ -134,6 +136,7 @@ func TestDeletionFollowsItsPartition(t *testing.T) {
 }
 
 func TestDeletionGetsItsCallAfterALeaseIsResumed(t *testing.T) {
+	tier.Long(t)
 	onMembers(t, 3, func(t *testing.T, c *testCluster) {
 		s := newCleaners(t, c)
 		id := c.Followers()[0]
@@ -241,6 +244,7 @@ func TestSlowFailedDoesNotDelayAStopForEachDeletion(t *testing.T) {
 }
 
 func TestPartitionsThatArriveOneByOneShareReadsOfTheHistory(t *testing.T) {
+	tier.Long(t)
 	allocated := func(work func()) uint64 {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
@@ -283,6 +287,7 @@ func TestPartitionsThatArriveOneByOneShareReadsOfTheHistory(t *testing.T) {
 
 // A TTL pauses while the cluster is down, so the owner's claims end long after its crash.
 func TestDeletionJustBeforeAnOutageGetsItsCall(t *testing.T) {
+	tier.Long(t)
 	for _, nodes := range []int{1, 3} {
 		// The crash comes at different times after the last refresh of the lease.
 		for offset := time.Duration(0); offset < 5*time.Second; offset += tier.Pick[time.Duration](1400, 200) * time.Millisecond {

@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -60,6 +61,7 @@ func (s *gapScenario) compact() {
 }
 
 func TestReconcilerReportsDeletionsThatTheHistoryLacks(t *testing.T) {
+	tier.Long(t)
 	for _, test := range []struct {
 		name    string
 		members int

@@ -110,6 +110,7 @@ func TestSlightlySlowClockFiresNoSkippedTime(t *testing.T) {
 }
 
 func TestNoTimeFiresTwiceWhateverTheClocksDo(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(tier.Pick(2, 100)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // The tests of deploys use seconds for minutes, because idle virtual time costs heartbeats. "00:40" is second 40.
@@ -58,6 +59,7 @@ func runDeployments(t *testing.T, c *testCluster, cfg recipe.ScheduleConfig, fir
 }
 
 func TestDeployChangesTheTimetable(t *testing.T) {
+	tier.Long(t)
 	for name, test := range map[string]struct {
 		instances []deployment
 		want      []string

@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -48,6 +49,7 @@ func until(c *testCluster, d time.Duration) {
 }
 
 func TestEachTimeFiresOnce(t *testing.T) {
+	tier.Long(t)
 	onBothFast(t, 3, func(t *testing.T, c *testCluster) {
 		var r recorder
 		var writes atomic.Int64
@@ -66,6 +68,7 @@ func TestEachTimeFiresOnce(t *testing.T) {
 }
 
 func TestInterruptedFiringRepeatsAndCommitsOnce(t *testing.T) {
+	tier.Long(t)
 	for _, fault := range []string{"crash", "partition", "partition before the commit", "shutdown"} {
 		t.Run(fault, func(t *testing.T) {
 			onBoth(t, 3, func(t *testing.T, c *testCluster) {
@@ -113,6 +116,7 @@ func TestInterruptedFiringRepeatsAndCommitsOnce(t *testing.T) {
 }
 
 func TestMissedTimes(t *testing.T) {
+	tier.Long(t)
 	for missed, want := range map[recipe.Missed][]string{
 		recipe.RunLatest: {"04:00", "05:00"},
 		recipe.RunAll:    {"02:00", "03:00", "04:00", "05:00"},

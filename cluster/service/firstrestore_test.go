@@ -8,11 +8,13 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/service"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 )
 
 // A cluster with an empty store needs all members, and an ordered deploy starts each only when the one before is ready.
 func TestServiceTurnsReadyWhileItsFirstRestoreFails(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		archive := &backup.Archive{Store: backup.Dir(t.TempDir())}
 		network, backups := memnet.New(), cluster.BackupConfig{To: archive, RestoreFrom: archive}

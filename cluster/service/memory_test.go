@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cluster/service"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -74,6 +75,7 @@ func holdHeap(t *testing.T, mebibytes int) {
 }
 
 func TestHeapOfTheServiceDoesNotEndAWatchThatHoldsNothing(t *testing.T) {
+	tier.Long(t)
 	cfg, inside := inOwnProcess(t, "256MiB")
 	if !inside {
 		return
@@ -117,6 +119,7 @@ func TestHeapOfTheServiceDoesNotEndAWatchThatHoldsNothing(t *testing.T) {
 }
 
 func TestSortedWatchEndsOnlyNearGOMEMLIMIT(t *testing.T) {
+	tier.Long(t)
 	cfg, inside := inOwnProcess(t, "256MiB")
 	if !inside {
 		return
@@ -168,6 +171,7 @@ func TestRunDoesNotTakeItsOwnSoftLimitForTheAvailableMemory(t *testing.T) {
 }
 
 func TestWatchThatSharesAViewsQueryTakesNoRoomOfAFullHeap(t *testing.T) {
+	tier.Long(t)
 	cfg, inside := inOwnProcess(t, "256MiB")
 	if !inside {
 		return

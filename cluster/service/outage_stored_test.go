@@ -8,9 +8,11 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/service"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestMemberThatCannotCatchUpServesSoon(t *testing.T) {
+	tier.Long(t)
 	for name, obstruct := range map[string]func(*members, *cluster.Config){
 		"no leader and long timeouts": func(m *members, cfg *cluster.Config) {
 			m.network.Isolate("c")

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/service"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -66,6 +67,7 @@ func (m *members) put(t *testing.T, path tree.Path, value any) {
 }
 
 func TestInstanceIsUnreadyWhileItCatchesUp(t *testing.T) {
+	tier.Long(t)
 	for _, id := range []string{"c", "mirror"} {
 		synctest.Test(t, func(t *testing.T) {
 			m := startMembers(t)
@@ -156,6 +158,7 @@ func TestServiceTurnsReadyAlthoughItsStartWaitsForAQuorum(t *testing.T) {
 }
 
 func TestServiceThatHasCaughtUpStaysReady(t *testing.T) {
+	tier.Long(t)
 	for _, setup := range []func(*service.Service) error{nil, servePayments} {
 		synctest.Test(t, func(t *testing.T) {
 			m := startMembers(t)
@@ -174,6 +177,7 @@ func TestServiceThatHasCaughtUpStaysReady(t *testing.T) {
 }
 
 func TestElectedWorkerOutlastsAnOutage(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		m := startMembers(t)
 		m.nodes["c"].Close()
@@ -204,6 +208,7 @@ func TestElectedWorkerOutlastsAnOutage(t *testing.T) {
 }
 
 func TestRestartedMemberServesItsStoredSetting(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		m := startMembers(t)
 		m.put(t, paymentsPath, false)
@@ -246,6 +251,7 @@ func TestSlowSetupDoesNotKeepTheOtherRoutesUnready(t *testing.T) {
 }
 
 func TestProbesRespondWhileOpenWaitsForARestartedMember(t *testing.T) {
+	tier.Long(t)
 	for _, end := range []string{"catch-up", "limit", "shutdown"} {
 		synctest.Test(t, func(t *testing.T) {
 			m := startMembers(t)

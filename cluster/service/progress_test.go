@@ -8,10 +8,12 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/service"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 func TestReadinessReportsProgressBeforeTheNodeHasOpened(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		m := startMembers(t)
 		m.put(t, tree.Path{"large"}, strings.Repeat("x", 100_000))

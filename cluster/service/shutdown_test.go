@@ -19,6 +19,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/service"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -189,6 +190,7 @@ func TestAdminLongPolls(t *testing.T) {
 
 // An HTTP/1.0 client, such as nginx by default, can notice only a reset, so this test needs real TCP.
 func TestCutIsVisibleInEachProtocol(t *testing.T) {
+	tier.Long(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/wal"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -80,6 +81,7 @@ func openSingle(t *testing.T, dir string, storage *cluster.Storage) *cluster.Nod
 }
 
 func TestNodeKeepsItsLogAndHistoryWhileTheServiceHoldsEveryDescriptor(t *testing.T) {
+	tier.Long(t)
 	for name, storage := range storages {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -106,6 +108,7 @@ func TestNodeKeepsItsLogAndHistoryWhileTheServiceHoldsEveryDescriptor(t *testing
 }
 
 func TestDefaultStoreOutlastsFailedSnapshots(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		node, service := openSingle(t, dir, nil), newGreedyService(t)
@@ -124,6 +127,7 @@ func TestDefaultStoreOutlastsFailedSnapshots(t *testing.T) {
 }
 
 func TestNodeThatCannotCreateASegmentNamesTheCause(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		node, service := openSingle(t, dir, wal.Storage), newGreedyService(t)

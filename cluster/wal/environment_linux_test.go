@@ -17,6 +17,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/wal"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -84,6 +85,7 @@ func checkNotCorrupt(t *testing.T, cfg cluster.Config, fault any, cause error) (
 // TestInaccessibleFileIsNotCorruption makes each file inaccessible in turn. It uses a loop of symbolic
 // links, because permissions do not restrict root.
 func TestInaccessibleFileIsNotCorruption(t *testing.T) {
+	tier.Long(t)
 	for name, storage := range storages {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -107,6 +109,7 @@ func TestInaccessibleFileIsNotCorruption(t *testing.T) {
 
 // TestTooManyOpenFilesIsNotCorruption raises the limit on open files by one until all calls succeed.
 func TestTooManyOpenFilesIsNotCorruption(t *testing.T) {
+	tier.Long(t)
 	var usual syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &usual); err != nil {
 		t.Fatal(err)
@@ -130,6 +133,7 @@ func TestTooManyOpenFilesIsNotCorruption(t *testing.T) {
 }
 
 func TestInspectReportsADamagedLogAsDamage(t *testing.T) {
+	tier.Long(t)
 	for name, damage := range map[string]func(string) error{
 		"missing":   os.Remove,
 		"empty":     func(path string) error { return os.Truncate(path, 0) },
@@ -163,6 +167,7 @@ func TestFailedReadOfABackupIsNotCorruption(t *testing.T) {
 
 // A crash can come between recording a new segment and creating its file.
 func TestInspectDoesNotCreateAMissingLastSegment(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := stoppedMember(t, wal.Storage)
 		segments, _ := filepath.Glob(filepath.Join(cfg.Dir, "raft.wal", "*.wal"))

@@ -57,6 +57,7 @@ func expectRefusal(t *testing.T, node *cluster.Node, reason string) {
 }
 
 func TestNoWriteIsAcknowledgedIntoReplacedFiles(t *testing.T) {
+	tier.Long(t)
 	for _, c := range []struct{ storage, pattern string }{
 		{"bolt", ""}, {"bolt", "raft.db"}, {"bolt", "raft.journal"},
 		{"wal", ""}, {"wal", "raft.wal/wal-meta.db"}, {"wal", "raft.wal/*.wal"}, {"custom", ""},
@@ -82,6 +83,7 @@ func TestNoWriteIsAcknowledgedIntoReplacedFiles(t *testing.T) {
 }
 
 func TestMembersWithReplacedDirectoriesAreNoPartOfAQuorum(t *testing.T) {
+	tier.Long(t)
 	for replaced, acknowledged := range tier.Pick(map[string]bool{"a": true, "bc": false}, map[string]bool{"a": true, "b": true, "bc": false, "abc": false}) {
 		tune, dir := scenarios.OnDisk(t)
 		testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
@@ -136,6 +138,7 @@ func TestWritesResumeWhenTheSameFilesAreBack(t *testing.T) {
 }
 
 func TestBackgroundWorkWithoutDescriptorsIsQuietAndLeavesNoFiles(t *testing.T) {
+	tier.Long(t)
 	useDirs, dir := scenarios.OnDisk(t)
 	var log scenarios.LogRecorder
 	testcluster.Run(t, 1, func(cfg *cluster.Config) {

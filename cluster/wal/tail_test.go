@@ -16,6 +16,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/wal"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // segmentOf stores entries 1 to 20, one per write. It returns the log's directory, and the path and
@@ -65,6 +66,7 @@ func openStore(t *testing.T, dir string) cluster.LogStore {
 // TestCorruptionIsDetectedAtStartup flips a bit in each byte before the last write. A few bytes are unused, so
 // the log may still open, but then it must have all its entries.
 func TestCorruptionIsDetectedAtStartup(t *testing.T) {
+	tier.Long(t)
 	dir, path, content := segmentOf(t)
 	write := (len(content) - 32) / 20
 	for at := 32; at < len(content)-2*write; at++ {

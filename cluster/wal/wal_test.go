@@ -18,6 +18,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/wal"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -60,6 +61,7 @@ func TestWritesSurviveRestarts(t *testing.T) {
 }
 
 func TestLogIsLockedAgainstASecondProcess(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	if _, err := openNode(t, dir, wal.Storage); err != nil {
 		t.Fatal(err)
@@ -116,6 +118,7 @@ func TestMemberWithoutItsLogOrIdentityDoesNotStart(t *testing.T) {
 // TestStoppedMemberIsInspectedAndRecovered inspects a data directory without modifying it, and recovers a
 // new cluster from it.
 func TestStoppedMemberIsInspectedAndRecovered(t *testing.T) {
+	tier.Long(t)
 	cfg := cluster.Config{
 		ID: "a", Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}},
 		Dir: filepath.Join(t.TempDir(), "a"), Storage: wal.Storage,
@@ -231,6 +234,7 @@ func TestInterruptedBootstrapIsRestarted(t *testing.T) {
 // TestAlteredEntryIsDetectedAtStartup includes an entry covered by a snapshot. Raft does not read that
 // entry at startup, but could send it to a lagging follower.
 func TestAlteredEntryIsDetectedAtStartup(t *testing.T) {
+	tier.Long(t)
 	cfg := cluster.Config{
 		ID: "a", Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}},
 		Dir: t.TempDir(), Network: memnet.New().Host("a"), Storage: wal.Storage, SnapshotEntries: 10,

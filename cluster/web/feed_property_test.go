@@ -21,6 +21,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/internal/testkit/fakehttp"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -288,6 +289,7 @@ func (w *feedWorld) checkStreams() {
 }
 
 func TestFeedRevealsOnlyTheCallersRecords(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) { runFeedWorld(t, c, seed) })

@@ -14,6 +14,7 @@ import (
 
 	"example.com/gstate/cluster/internal/httpapi/eventframe"
 	"example.com/gstate/cluster/internal/httpapi/jsonwrite"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -59,6 +60,7 @@ func awkwardJSON(random *rand.Rand, depth int) string {
 
 // TestFeedScriptInNodeJS runs testdata/live_test.mjs, with a series of results and the feed's own patches between them.
 func TestFeedScriptInNodeJS(t *testing.T) {
+	tier.Long(t)
 	version, _ := exec.Command("node", "--version").Output()
 	var major int
 	_, _ = fmt.Sscanf(string(version), "v%d", &major)

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -152,6 +153,7 @@ func checkForms(t *testing.T, streams []*openStream) {
 // Two clusters get the same visible records under other keys, at other paths, and in other places among equal ones. Only
 // the second has hidden records. A caller must not be able to tell them apart.
 func TestFeedEventsDependOnlyOnTheResults(t *testing.T) {
+	tier.Long(t)
 	for _, shape := range []string{
 		`.users[online = true order rank] {nick}`,
 		`.users[online = true order rank limit 3] {nick}`,
@@ -214,6 +216,7 @@ func writeUsers(t *testing.T, node *cluster.Node, at tree.Path, world int) {
 }
 
 func TestFeedFormsAgreeOnEachShape(t *testing.T) {
+	tier.Long(t)
 	for _, text := range []string{
 		`t.r`, `t.r[keyed] $value`, `t.r[n > 0 keyed] $value`, `t.r[n > 0 order n keyed] {n}`, `t.r[] $key`, `t.r[] {n}`, `t.r {a, b}`,
 		`t[n > 0 match r.* keyed] $value`, `t {r[n > 0] $key}`, `t.r[keyed] {n, m[k = 1] $value}`, `t {r[] {m[k = 1] $count}}`,

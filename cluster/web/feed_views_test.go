@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -307,6 +308,7 @@ func TestFeedWaitsForARevisionBeforeItAuthenticates(t *testing.T) {
 }
 
 func TestFeedEndsWithoutALeader(t *testing.T) {
+	tier.Long(t)
 	forBothFunctions(t, func(t *testing.T, configure func(selectFunc) web.FeedConfig) {
 		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 			mustApply(t, c.Node(c.Leader()), cluster.Put(tree.Path{"note"}, "kept"))

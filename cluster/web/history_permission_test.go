@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/page"
 	"example.com/gstate/cluster/web/policy"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -149,6 +150,7 @@ func TestWatchResumesWithoutHistory(t *testing.T) {
 
 // A watch that resumes without a reset claims that the client's result is still right.
 func TestWatchWithoutHistoryResetsWheneverItsResultDiffers(t *testing.T) {
+	tier.Long(t)
 	var paths []tree.Path
 	for _, text := range []string{"a", "b", "a.x", "a.y", "a.x.0", "a.x.1", "a.x.2", "a.x.1.k", "b.x.y", "a.y.x"} {
 		path, _ := tree.ParsePath(text)

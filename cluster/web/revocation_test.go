@@ -21,6 +21,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -247,6 +248,7 @@ func TestWriteWhoseBodyArrivesAfterARevocationIsRefused(t *testing.T) {
 }
 
 func TestWriteThatFirstWaitsForAReadIsAuthorizedAgain(t *testing.T) {
+	tier.Long(t)
 	for name, request := range map[string][]string{
 		"several tags": {`PUT /v1/state/config/password "new"`, "If-Match", `"1", "2"`},
 		"revert":       {"POST /v1/history/revert?path=config&rev=0"},

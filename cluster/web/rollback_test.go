@@ -21,6 +21,7 @@ import (
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/internal/testkit/fakehttp"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -114,6 +115,7 @@ func firstEventOf(t *testing.T, node *cluster.Node, options ...cluster.WatchOpti
 
 // Both histories have the same identity and the same terms.
 func TestClientsReportARollback(t *testing.T) {
+	tier.Long(t)
 	for name, c := range map[string]struct {
 		rollback bool
 		writes   int

@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/page"
 	"example.com/gstate/cluster/web/policy"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -29,6 +30,7 @@ func ifAnnaOwns(node *cluster.Node) func(*http.Request) (web.Rights, error) {
 }
 
 func TestFormerOwnerCannotWriteThroughANodeThatLags(t *testing.T) {
+	tier.Long(t)
 	const task = `"path":"room.q","key":"0000000000000002-0000","token":3`
 	for _, request := range []string{
 		`PUT /v1/state/room/owner "anna"`, `DELETE /v1/state/room`, `POST /v1/transaction {"then":[{"put":"room.owner","value":"anna"}]}`,

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // mockKubectl defines kubectl and sleep as shell functions. The template's image is $TEMPLATE. The image cli
@@ -38,6 +40,7 @@ kubectl() {
 `
 
 func TestOfflineScriptGivesTheVolumeOnlyToTheCLI(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, c := range []struct {
 		template, status, args, output string

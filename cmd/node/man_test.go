@@ -12,10 +12,12 @@ import (
 
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // Each page must list the command's flags, and contain no text that roff would take for a request.
 func TestEachCommandHasAManualPage(t *testing.T) {
+	tier.Long(t)
 	dir := filepath.Join(t.TempDir(), "man1")
 	if got := runAs(t, "gstate", "man", dir); got.Code != cli.ExitOK || got.Stdout+got.Stderr != "" {
 		t.Fatalf("%+v", got)

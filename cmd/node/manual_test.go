@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // The pages of the manual that describe this program.
@@ -53,6 +54,7 @@ func shownCommands(page string) (calls [][]string) {
 // TestGuideHasCommandsThatTheProgramTakes parses the flags and arguments of
 // every command that the manual shows.
 func TestGuideHasCommandsThatTheProgramTakes(t *testing.T) {
+	tier.Long(t)
 	for _, page := range []string{operationsPage, runbooksPage, mirrorsPage, limitsPage, cliPage, servicePage, backupsPage, historyPage, securityPage, upgradingPage} {
 		calls := shownCommands(textOf(t, page))
 		if len(calls) == 0 {

@@ -8,6 +8,7 @@ import (
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // runAs runs the program in the test process. args includes the program name.
@@ -39,6 +40,7 @@ func TestProgramIsCalledWhatItsFileIsCalled(t *testing.T) {
 }
 
 func TestHelpCallsTheProgramByItsName(t *testing.T) {
+	tier.Long(t)
 	root := app.NewRootCommand("node")
 	calls := cli.NewInvocations(root)
 	for _, command := range cli.AllCommands(root) {

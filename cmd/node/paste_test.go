@@ -33,6 +33,7 @@ func awkwardPath(random *rand.Rand) (path tree.Path) {
 }
 
 func TestPrintedPathsAndRevisionsCanBePastedBack(t *testing.T) {
+	tier.Long(t)
 	node, dir := clitest.OpenNode(t), t.TempDir()
 	t.Setenv("GSTATE_ADDR", node.URL)
 	// printed returns the first group of pattern in a command's output.

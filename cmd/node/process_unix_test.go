@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // TestTokenIsAPasswordForClientsOfCouchDB calls a real node as an authorized, a forbidden and an
@@ -65,6 +66,7 @@ func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
 
 // TestMirrorProcessServesTheCommands runs a member and a mirror as real processes with TLS.
 func TestMirrorProcessServesTheCommands(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	path := func(name string) string { return filepath.Join(dir, name) }
@@ -115,6 +117,7 @@ func TestMirrorProcessServesTheCommands(t *testing.T) {
 // TestTLSAndPolicyAuthorizeClients runs a real node with TLS and a policy, and calls it as an
 // authorized, a forbidden and an unknown client.
 func TestTLSAndPolicyAuthorizeClients(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	made := clitest.Run(t.Context(), "", "certs", "--out", dir, "--peers", "a=127.0.0.1:7001", "--client", "ops", "--days", "10")
 	if made.Code != cli.ExitOK || strings.Count(made.Stdout, ": created") != 2 {

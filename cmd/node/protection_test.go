@@ -11,9 +11,11 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestEmptySettingIsAnErrorOnlyIfItMayRemoveAProtection(t *testing.T) {
+	tier.Long(t)
 	// The log level keeps a node from starting if the empty value is accepted.
 	const accepted = "--log-level"
 	run := func(t *testing.T, want string, args ...string) {

@@ -5,11 +5,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // The go mod tidy of a service downloads the modules of the packages that it compiles, and also those that the
 // tests of these packages import.
 func TestTestsAddOnlySmallModulesToAServicesDownload(t *testing.T) {
+	tier.Long(t)
 	const module = "example.com/gstate/"
 	accepted := []string{"github.com/evanphx/json-patch/v5", "go.yaml.in/yaml/v4"} // each below 1 MB, without dependencies
 

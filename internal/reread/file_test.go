@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // write gives every file the same modification time, as a reproducible image does.
@@ -33,6 +35,7 @@ func expect(t *testing.T, f *File, want string) {
 }
 
 func TestReplacementIsNoticedAtOnce(t *testing.T) {
+	tier.Long(t)
 	for name, deploy := range map[string]func(*testing.T, *File){
 		"in place":      func(t *testing.T, f *File) { check(t, write("file", "new")) },
 		"rename":        func(t *testing.T, f *File) { check(t, os.Rename("v2/file", "v1/file")) },

@@ -43,6 +43,7 @@ func playGeneral(t *testing.T, seed uint64, length time.Duration) (events []hist
 }
 
 func TestGeneralWorkloadAgreesWithOneNode(t *testing.T) {
+	tier.Long(t)
 	report := general.Check(playGeneral(t, *first, tier.Pick(2*time.Second, 2*time.Minute)))
 	t.Log(report)
 	for _, finding := range report.Findings[:min(len(report.Findings), 12)] {

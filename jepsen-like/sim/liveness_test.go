@@ -17,6 +17,7 @@ func livenessRun(seed uint64, faults ...string) swarm.Run {
 }
 
 func TestNodesServeOrAreNotReadyWhileFaultsLast(t *testing.T) {
+	tier.Long(t)
 	for i := range uint64(seedCount()) {
 		run := livenessRun(*first+i, liveness.RecreateName, liveness.UpstreamRestartName, nemesis.PartitionOneName)
 		mustPass(t, run)
@@ -24,6 +25,7 @@ func TestNodesServeOrAreNotReadyWhileFaultsLast(t *testing.T) {
 }
 
 func TestMinoritiesLoseTheirDisksAfterTheMembersHaveChanged(t *testing.T) {
+	tier.Long(t)
 	for i := range uint64(seedCount()) {
 		run := swarm.Run{Seed: *first + i, Kind: liveness.Kind, Virtual: time.Second, Nodes: 5, Nemeses: []string{liveness.RegrowthName, nemesis.DiskLossName}}
 		mustPass(t, run)
@@ -50,6 +52,7 @@ func TestCopiesStopBesideALiveCluster(t *testing.T) {
 }
 
 func TestMembersKeepRunningWhenAddressesAreReused(t *testing.T) {
+	tier.Long(t)
 	for i := range uint64(seedCount()) {
 		faults := []string{liveness.NeighborName, liveness.AddressSwapName}
 		mustPass(t, swarm.Run{Seed: *first + i, Kind: liveness.Kind, Virtual: time.Second, Nodes: 3, Nemeses: faults})

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/certs"
 )
 
@@ -65,6 +66,7 @@ func write(t *testing.T, path string, content []byte) {
 }
 
 func TestNameRoundTrip(t *testing.T) {
+	tier.Long(t)
 	for _, id := range []string{"a", "A", "node-1.example", "a/b", "/", "..", "%2F", "a b", "ä", "?x=1#y", `"`, "a@b:1", strings.Repeat("x", 200)} {
 		if runtime.GOOS == "windows" && (strings.Contains(id, ":") || strings.HasSuffix(id, ".")) {
 			continue // no directory can have such a name

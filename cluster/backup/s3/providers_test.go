@@ -21,6 +21,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"example.com/gstate/cluster/backup/s3"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 const google = "storage.googleapis.com"
@@ -103,6 +104,7 @@ func randomBytes(n int) []byte {
 
 // The client chooses its requests by the name of the host.
 func TestEachProviderStoresObjectsOfEachSize(t *testing.T) {
+	tier.Long(t)
 	data := randomBytes(5<<20 + 1)
 	for _, endpoint := range []string{
 		"https://" + google, "https://" + google + ":443", "http://" + google, "https://s3.amazonaws.com",
@@ -155,6 +157,7 @@ func TestARetriedUploadStoresAllOrNothing(t *testing.T) {
 }
 
 func TestPutReportsAFailedReadAndStoresNothing(t *testing.T) {
+	tier.Long(t)
 	failure := errors.New("no more content")
 	for _, host := range []string{google, "storage.test"} {
 		bucket := new(mockBucket)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/backup"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // newest returns the error of looking for a backup at location.
@@ -52,6 +53,7 @@ func bucketWith(key string) http.HandlerFunc {
 }
 
 func TestOnlyAnEmptyPrefixOfABucketIsEmpty(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const name = "20000101T000000.000Z-r1-n1-0000000000000001-0000000000000002-0000000000000003.gstate"
 	for _, test := range []struct {
@@ -76,6 +78,7 @@ func TestOnlyAnEmptyPrefixOfABucketIsEmpty(t *testing.T) {
 }
 
 func TestCABundle(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	server := httptest.NewUnstartedServer(bucketWith("other"))
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
@@ -106,6 +109,7 @@ func TestCABundle(t *testing.T) {
 }
 
 func TestCanceledUploadDoesNotWaitForAStoreThatHangs(t *testing.T) {
+	tier.Long(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var aborted atomic.Bool

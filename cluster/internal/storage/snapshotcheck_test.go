@@ -54,6 +54,7 @@ func snapshotDir(t *testing.T) (dir string, store raft.SnapshotStore) {
 // TestCorruptSnapshotMetadataIsDetected flips bits in each byte of the newest meta.json.
 // A wrong term would cause the log to be deleted, and a wrong index would skip entries.
 func TestCorruptSnapshotMetadataIsDetected(t *testing.T) {
+	tier.Long(t)
 	dir, store := snapshotDir(t)
 	list, err := store.List()
 	if err != nil || len(list) != 2 {

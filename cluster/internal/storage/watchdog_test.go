@@ -8,9 +8,12 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestPausedProcessDoesNotReportAHungDisk(t *testing.T) {
+	tier.Long(t)
 	const inChild = "GSTATE_TEST_PAUSED"
 	if os.Getenv(inChild) == "" { // the pause must not reach other tests
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")

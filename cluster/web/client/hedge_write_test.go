@@ -21,6 +21,7 @@ import (
 	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/internal/testkit/fakehttp"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -118,6 +119,7 @@ func displaceKeys(t *testing.T, node http.RoundTripper) {
 
 // The first node's machine returns after a few seconds, with the write still on its way to the leader.
 func TestLateFirstAttemptIsNotAppliedAfterItsKeyIsGone(t *testing.T) {
+	tier.Long(t)
 	t.Run("after a write", func(t *testing.T) { testLateFirstAttempt(t, true) })
 	t.Run("without a known revision", func(t *testing.T) { testLateFirstAttempt(t, false) })
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // connectTo returns both ends of a loopback connection to a listener with the given timeout.
@@ -50,6 +52,7 @@ func vanish(t *testing.T, conn *net.TCPConn) {
 }
 
 func TestConnectionOfAVanishedClientEnds(t *testing.T) {
+	tier.Long(t)
 	_, server, client := connectTo(t, 100*time.Millisecond)
 	vanish(t, client)
 	_ = server.SetDeadline(time.Now().Add(time.Minute))

@@ -136,6 +136,7 @@ func randomChanges(s *source, random *rand.Rand) {
 
 // TestReservationsMatchTheHeap measures readers at random points of a rewind, a replay and a listing.
 func TestReservationsMatchTheHeap(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(tier.Pick(1, 40)) {
 		random := rand.New(rand.NewPCG(seed, 39))
 		n := newNode(t, inMemory())

@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -82,6 +83,7 @@ func (h *fixture) changeRoom(random *rand.Rand, n int) {
 }
 
 func TestWatchesThatStartFromAKeyIndexEqualTheTree(t *testing.T) {
+	tier.Long(t)
 	const users = 20
 	for seed, format := range manyKeyFilters {
 		h, random := newFixture(t), rand.New(rand.NewPCG(uint64(seed), 0))

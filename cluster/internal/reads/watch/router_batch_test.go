@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -84,6 +85,7 @@ func routedBatches(t *testing.T, format string, n int, redone bool) (trace []str
 }
 
 func TestBatchThatIsNotRedoneGivesTheSameUpdates(t *testing.T) {
+	tier.Long(t)
 	for _, format := range []string{`users[score = %d]`, `users[score = %d or name = 7]`, `users[score = %d match *.sub]`, `.[score = %d match users.*]`} {
 		for _, users := range []int{2, 3, 8, 40} {
 			got, want := routedBatches(t, format, users, false), routedBatches(t, format, users, true)

@@ -17,6 +17,7 @@ import (
 
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/backup/agekeys"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // fault is how a faultyStore misbehaves.
@@ -132,6 +133,7 @@ func TestFailedUploadLeavesNothing(t *testing.T) {
 }
 
 func TestLoadSkipsOnlyDamagedBackups(t *testing.T) {
+	tier.Long(t)
 	type scene struct {
 		*backup.Archive
 		store        *faultyStore

@@ -52,6 +52,7 @@ func wantRevisions(t *testing.T, store *faultyStore, want ...uint64) {
 }
 
 func TestOneNodeBacksUpWhatHasChangedAndAnotherTakesOver(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	store := newStore(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
@@ -89,6 +90,7 @@ func TestOneNodeBacksUpWhatHasChangedAndAnotherTakesOver(t *testing.T) {
 }
 
 func TestFailingStoreIsReportedAndDelaysNoWrite(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, f := range tier.Pick([]fault{hangs}, []fault{unreachable, hangs, truncatesUploads}) {
 		store, want := newStore(t), map[fault]string{unreachable: "refused", hangs: "no progress", truncatesUploads: "truncated"}[f]

@@ -62,6 +62,7 @@ func (h *replacements) recover(joiner string) {
 }
 
 func TestClusterThatIsReplacedBeforeItsFirstBackupKeepsItsStore(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	// The letters are: a automatic restore after the loss of all disks, r recovery, i import of other data.
 	for _, steps := range tier.Pick([]string{"air"}, []string{"ar", "rr", "ai", "air", "rir"}) {

@@ -50,6 +50,7 @@ func wantWaitingAsLeader(t *testing.T, node *cluster.Node, reason string) {
 }
 
 func TestOnlyAnEmptyStoreMeansAFirstStart(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	// Each row changes a copy of the backups in ROOT/prod, and returns the store to restore from.
 	remove := func(dir, pattern string) {

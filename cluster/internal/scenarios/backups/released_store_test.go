@@ -40,6 +40,7 @@ const recordedWrites = 3
 var leased = tree.Path{"leased"}
 
 func TestStoreOfEachRelease(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	if *newRelease != "" {
 		for _, kind := range []string{"plain", "age"} {

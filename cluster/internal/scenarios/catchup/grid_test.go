@@ -19,6 +19,7 @@ func TestMain(m *testing.M) { scenarios.Main(m) }
 // A member catches up at about the speed that physics allows, whatever its link, distance, disk and entries are. The others
 // keep their leader, and their writes stay quick. Each figure is the median of the runs. -v prints the grid.
 func TestCatchUpGrid(t *testing.T) {
+	tier.Long(t)
 	var total gridResult
 	var bound time.Duration
 	for _, cell := range gridCells {
@@ -64,6 +65,7 @@ func median[T cmp.Ordered](values []T) T {
 }
 
 func TestCatchUpContinuesUnderANewLeader(t *testing.T) {
+	tier.Long(t)
 	for _, with := range []string{"handover", "handover snapshot tls"} {
 		cell := gridCell{mbit: 2, queue: 1000, far: 20, near: 20, flush: 2, count: 100, size: 10_000, live: 128, with: with}
 		r := gridRun(t, cell)
@@ -76,6 +78,7 @@ func TestCatchUpContinuesUnderANewLeader(t *testing.T) {
 }
 
 func TestMemberWithoutReceiptsCatchesUpUnderSteadyWrites(t *testing.T) {
+	tier.Long(t)
 	for _, live := range []int{128, 80_000} { // the latter is more than one request of 256 KiB for each flush
 		r := gridRun(t, gridCell{mbit: 1000, queue: 5, far: 1, near: 1, flush: 400, count: 500, size: 4000, live: live, with: "old"})
 		t.Logf("writes of %d bytes: %v", live, r)

@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 const (
@@ -43,6 +44,7 @@ func ofTenants(prefix string, n int) func(int) string {
 }
 
 func TestTenantWhoseCallsTimeOutDelaysAnotherByOneTimeout(t *testing.T) {
+	tier.Long(t)
 	const n = 200
 	for _, test := range []struct{ workers, slowTenants int }{{16, 1}, {16, 7}, {4, 1}} {
 		for _, order := range []string{"changes", "changes during retries", "takeover, slow is newer", "takeover, slow is older"} {

@@ -7,10 +7,12 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 func TestWatchOfFewEntriesNeedsNoMemoryForOtherData(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node, order, orders := c.Node("a"), map[string]int{}, map[string]any{}
 		for i := range 20 {

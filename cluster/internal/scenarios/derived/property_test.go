@@ -30,6 +30,7 @@ func TestMaintainedValuesEqualTheTreeAfterEachRandomStep(t *testing.T) {
 }
 
 func TestMaintainedValuesEqualTheTreeAfterEachChangeOfTheRootsKind(t *testing.T) {
+	tier.Long(t)
 	run(t, 0, (*world).observe, (*world).changeRootKinds)
 }
 

@@ -10,10 +10,12 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 func TestRoutedWatchesResumeFromTheHistoryOnDisk(t *testing.T) {
+	tier.Long(t)
 	onDisk, _ := scenarios.OnDisk(t)
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node("a")

@@ -28,6 +28,7 @@ func TestRoutedValuesEqualTheTreeAfterEachRandomStep(t *testing.T) {
 }
 
 func TestRoutedValuesEqualTheTreeAfterEachChangeOfTheRootsKind(t *testing.T) {
+	tier.Long(t)
 	run(t, 0, (*world).observeRouted, (*world).changeRootKinds)
 }
 

@@ -46,6 +46,7 @@ func (f *fleet) addCrowd() { f.start(0, crowd) }
 var shortcuts = map[string]func(*fleet){"index": (*fleet).addIndex, "crowd": (*fleet).addCrowd}
 
 func TestStartingAWatchCostsTheSameInALargerCollection(t *testing.T) {
+	tier.Long(t)
 	for name, prepare := range shortcuts {
 		t.Run(name, func(t *testing.T) {
 			forEachKind(t, func(t *testing.T, k kind) {

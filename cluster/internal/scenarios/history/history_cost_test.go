@@ -88,6 +88,7 @@ func wantNoHistoryReserved(t *testing.T, node *cluster.Node) {
 
 // TestReconnectStormIsServedInTurn resumes many watches from before an update of all users.
 func TestReconnectStormIsServedInTurn(t *testing.T) {
+	tier.Long(t)
 	watches, users := tier.Pick(20, 100), tier.Pick(10_000, 100_000)
 	oneTree := tree.Internals.EstimateMemory(users, 16*users)
 	type storm struct {
@@ -213,6 +214,7 @@ func TestResumeFromMemoryReservesItsChanges(t *testing.T) {
 
 // TestOldLeafCostsLittleAfterItsParentWasReloaded reads and lists one item among many that were removed.
 func TestOldLeafCostsLittleAfterItsParentWasReloaded(t *testing.T) {
+	tier.Long(t)
 	pauseCollector(t)
 	withPast(t, tier.Pick(60_000, 300_000), func(f *pastFixture) {
 		old := f.setUsers(0, 10)
@@ -322,6 +324,7 @@ func TestBlockedConsumerDelaysNoOtherReaderForGood(t *testing.T) {
 
 // TestWatchThatKeepsUpDoesNotWaitForMemory blocks the account with a request that holds a past tree.
 func TestWatchThatKeepsUpDoesNotWaitForMemory(t *testing.T) {
+	tier.Long(t)
 	withPast(t, 5000, func(f *pastFixture) {
 		old := f.setUsers(0, 1)
 		f.setUsers(1, 1)

@@ -72,6 +72,7 @@ func expectServed(t *testing.T, nodes []*cluster.Node, revision uint64, want boo
 }
 
 func TestNodeWithoutFilesForgetsARemovedValue(t *testing.T) {
+	tier.Long(t)
 	onStorelessNodes(t, func(t *testing.T, c *clustertest.Cluster, nodes []*cluster.Node) {
 		old := storeAndRemove(t, nodes[0])
 		c.Advance(10 * time.Minute)
@@ -84,6 +85,7 @@ func TestNodeWithoutFilesForgetsARemovedValue(t *testing.T) {
 }
 
 func TestNodeWithoutFilesServesWhatACursorHolds(t *testing.T) {
+	tier.Long(t)
 	onStorelessNodes(t, func(t *testing.T, c *clustertest.Cluster, nodes []*cluster.Node) {
 		cursor := tree.Path{"cursor"}
 		scenarios.Must(nodes[0].Apply(t.Context(), cluster.Put(cursor, 0), cluster.HoldHistory(cursor)))
@@ -97,6 +99,7 @@ func TestNodeWithoutFilesServesWhatACursorHolds(t *testing.T) {
 }
 
 func TestNoNodeServesWhatAnAbandonedReactionHeld(t *testing.T) {
+	tier.Long(t)
 	onStorelessNodes(t, func(t *testing.T, c *clustertest.Cluster, nodes []*cluster.Node) {
 		reaction := scenarios.Must(recipe.NewReaction(nodes[1], tree.Path{"mailer"}, tree.Subtree(secretPath), recipe.ReactionConfig{}))
 		run := func() (reset bool) {

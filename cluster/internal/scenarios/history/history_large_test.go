@@ -118,6 +118,7 @@ func overwriteWith(op cluster.Op) largeChange {
 }
 
 func TestLargeChangeConcernsOnlyItsOwnPaths(t *testing.T) {
+	tier.Long(t)
 	for name, test := range map[string]struct {
 		change       largeChange
 		historyBytes uint64

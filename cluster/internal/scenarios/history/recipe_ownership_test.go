@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -112,6 +113,7 @@ func TestRecipesNestAtEachLevel(t *testing.T) {
 }
 
 func TestRecipesOfOldLevelsSurviveAnUpgrade(t *testing.T) {
+	tier.Long(t)
 	for _, name := range []string{"4-recipes", "5-recipes"} {
 		testcluster.RunStored(t, name, nil, func(t *testing.T, v *testcluster.Virtual) {
 			v.StartAll()
@@ -135,6 +137,7 @@ func TestRecipesOfOldLevelsSurviveAnUpgrade(t *testing.T) {
 }
 
 func TestDataBelowAFormerLockIsOrdinary(t *testing.T) {
+	tier.Long(t)
 	expectOrdinary := func(u recipeUser, backup cluster.Backup, revert func()) {
 		for range 2 {
 			if left := slices.Collect(u.Declarations(cluster.DeclarationFilter{})); len(left) > 0 {

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -202,6 +203,7 @@ func fill(t *testing.T, node *cluster.Node) {
 }
 
 func TestRevertToAFullStateFitsAgain(t *testing.T) {
+	tier.Long(t)
 	mistakes := map[string]func(*testing.T, *cluster.Node){
 		"removal": func(t *testing.T, node *cluster.Node) {
 			applyAll(t.Context(), t, node, cluster.Remove(scenarios.UsersPath))

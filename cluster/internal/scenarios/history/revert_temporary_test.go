@@ -108,6 +108,7 @@ func expectLeavesOf(t *testing.T, now *tree.Tree, at tree.Path, want tree.Item) 
 }
 
 func TestRevertOfAnyValueKeepsTemporaryItemsAndDataOrRefuses(t *testing.T) {
+	tier.Long(t)
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
 		v.StartAt(protocol.ProtectLevel - 1) // so that elements of arrays get lifetimes too
 		node, ctx, root, refused, seeds := v.Nodes["a"], t.Context(), tree.Path{"r"}, 0, tier.Pick(300, 10000)

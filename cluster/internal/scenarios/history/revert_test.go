@@ -169,6 +169,7 @@ func TestRevertCheckAgreesWithApply(t *testing.T) {
 }
 
 func TestRevertOfALargeSubtreeIsOneWriteWithinQuotas(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		mirror, ctx := c.Node(c.AddMirror()), t.Context()
 		applyAll(ctx, t, mirror, cluster.Put(scenarios.UsersPath.Child("list"), []string{strings.Repeat("a", 200<<10), strings.Repeat("b", 300<<10), "c"}))

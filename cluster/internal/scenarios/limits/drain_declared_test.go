@@ -40,6 +40,7 @@ func TestDataThatLooksLikeALockGetsNoRoom(t *testing.T) {
 
 // Every task waits once, becomes a dead letter, and is requeued, while the queue alone fills the limit.
 func TestTasksThatMoveDoNotUseUpTheRoom(t *testing.T) {
+	tier.Long(t)
 	scale := uint64(tier.Pick(1, 10))
 	for name, quota := range map[string]cluster.Quota{"items": {Items: 2400 * scale}, "memory": {}, "bytes": {Bytes: 40_000 * scale}} {
 		t.Run(name, func(t *testing.T) {
@@ -141,6 +142,7 @@ func TestRequeueWorksAtEveryLimit(t *testing.T) {
 
 // The recipes start at the lowest level, and some of their calls are in flight when the level rises.
 func TestRecipesWorkThroughAnUpgradeAtALimit(t *testing.T) {
+	tier.Long(t)
 	atLimit(t, "quota at level 7", func(c *fullCluster) { c.apply(cluster.Set(tree.Path{"visits"}, 1)) }, func(c *fullCluster) {
 		ctx := testcluster.Within(c.t, time.Hour)
 		held := scenarios.Must(scenarios.Must(recipe.NewMutex(c.mirror, tree.Path{"old"}, time.Minute)).Lock(ctx))

@@ -305,6 +305,7 @@ var recipeClients = map[string]func(ctx context.Context, node *cluster.Node, at 
 }
 
 func TestEveryRecipeWorksAtEveryLimit(t *testing.T) {
+	tier.Long(t)
 	rounds := []struct {
 		name    string
 		clients int
@@ -454,6 +455,7 @@ func lockEntry(lock tree.Path) []cluster.Op {
 }
 
 func TestRoomForCoordinationIsBounded(t *testing.T) {
+	tier.Long(t)
 	// A quota's room is in items and bytes, which take more memory.
 	for name, most := range map[string]int64{"memory": 5 << 18, "lowered budget": 5 << 18, "quota": 2 << 20, "lowered quota": 2 << 20} {
 		t.Run(name, func(t *testing.T) {

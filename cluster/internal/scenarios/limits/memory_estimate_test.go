@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -91,6 +92,7 @@ func mustResume(v *testcluster.Virtual) {
 }
 
 func TestWritesResumeAfterTemporaryItemsAreRemoved(t *testing.T) {
+	tier.Long(t)
 	for name, rules := range temporaryItems {
 		t.Run(name, func(t *testing.T) {
 			testcluster.Run(t, 3, smallC, func(t *testing.T, v *testcluster.Virtual) {
@@ -108,6 +110,7 @@ func TestWritesResumeAfterTemporaryItemsAreRemoved(t *testing.T) {
 
 // The stored lifetimes take 3 MB, and the limit is 2 MiB.
 func TestUpgradeFreesTheLifetimesOfRemovedItems(t *testing.T) {
+	tier.Long(t)
 	for name := range temporaryItems {
 		t.Run(name, func(t *testing.T) {
 			small := func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget }
@@ -141,6 +144,7 @@ func (l *sharedLog) has(text string) bool {
 
 // Only the member that is upgraded last has too small a budget, so the leader has to ask for it.
 func TestUpgradeAboveTheMemoryLimitLeavesTheWayBack(t *testing.T) {
+	tier.Long(t)
 	var log sharedLog
 	upgraded := false
 	tune := func(cfg *cluster.Config) {

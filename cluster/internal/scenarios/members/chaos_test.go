@@ -21,6 +21,7 @@ import (
 // takes no snapshots, the others take them constantly, and the last has five nodes. The harness
 // runs many more seeds.
 func TestPromisesHoldUnderRandomFaults(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(tier.Pick(1, 3)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			tune := func(cfg *cluster.Config) {

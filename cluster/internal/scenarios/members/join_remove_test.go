@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -188,6 +189,7 @@ func mustLearnOfItsRemoval(v *testcluster.Virtual, node *cluster.Node) {
 // TestMemberThatWasRemovedFindsTheOthersByDiscovery covers a removed member whose known peers have
 // all been replaced, at new addresses.
 func TestMemberThatWasRemovedFindsTheOthersByDiscovery(t *testing.T) {
+	tier.Long(t)
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, func(cfg *cluster.Config) { tune(cfg); testcluster.WithToken(cfg) }, func(t *testing.T, v *testcluster.Virtual) {
 		v.LeadBy("a")
@@ -231,6 +233,7 @@ func TestLeadershipIsTransferredToTheMemberThatIsNamed(t *testing.T) {
 }
 
 func TestTwoDozenNonvotersFollowAndHoldUpNoWrite(t *testing.T) {
+	tier.Long(t)
 	testcluster.Run(t, 3, testcluster.WithToken, func(t *testing.T, v *testcluster.Virtual) {
 		leader := v.Leader()
 		var readers []string

@@ -78,7 +78,10 @@ func followingTheLeader(delay int) func(int, string) [3]int {
 	}
 }
 
-func TestLeaderYieldsOnlyIfItsProcessIsMuchBusierThanAnother(t *testing.T) { sweep(t, busyPoints()) }
+func TestLeaderYieldsOnlyIfItsProcessIsMuchBusierThanAnother(t *testing.T) {
+	tier.Long(t)
+	sweep(t, busyPoints())
+}
 
 // withBusyMember runs a test on three members. The one that the test stores in busy waits 100 ms for a CPU.
 func withBusyMember(t *testing.T, test func(t *testing.T, c *clustertest.Cluster, busy *atomic.Value)) {
@@ -111,6 +114,7 @@ func TestBusyLeaderYieldsWithoutWritesAndReportsItsDelay(t *testing.T) {
 }
 
 func TestLoadThatFollowsTheLeaderMovesItEverMoreRarely(t *testing.T) {
+	tier.Long(t)
 	for _, zones := range []string{cluster.NoLeaderZones, "shared"} {
 		t.Run(zones, func(t *testing.T) { testLoadThatFollowsTheLeader(t, zones) })
 	}
@@ -166,6 +170,7 @@ func runOnLeader(ctx context.Context, node *cluster.Node, job func(context.Conte
 }
 
 func TestPeriodicJobMovesTheLeaderEverMoreRarely(t *testing.T) {
+	tier.Long(t)
 	t.Run("ObserveLeader", func(t *testing.T) { testPeriodicJob(t, runOnLeader) })
 	t.Run("schedule", func(t *testing.T) {
 		tier.Slow(t)

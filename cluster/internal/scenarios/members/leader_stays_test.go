@@ -36,6 +36,7 @@ func writeSteadily(t *testing.T, n *cluster.Node, pause time.Duration) (count *a
 }
 
 func TestBriefSlowDiskDoesNotLeaveTheLeaderFarFromItsClients(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		c.SetLatency(60*ms, 2*ms)
 		l := c.Leader()
@@ -57,6 +58,7 @@ func TestBriefSlowDiskDoesNotLeaveTheLeaderFarFromItsClients(t *testing.T) {
 
 // A write waits for the disk of its own member, whichever member leads.
 func TestSlowDiskDoesNotMoveTheLeaderAwayFromItsOnlyClients(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		c.SetLatency(60*ms, 2*ms)
 		l := c.Leader()
@@ -76,6 +78,7 @@ func TestSlowDiskDoesNotMoveTheLeaderAwayFromItsOnlyClients(t *testing.T) {
 
 // Without a pipeline, the former leader would store only a few entries with each flush, and fall ever further behind.
 func TestSlowLeaderStillServesItsClientsAfterItHasYielded(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		l := c.Leader()
 		c.SlowDisk(l, 300*ms)
@@ -126,6 +129,7 @@ func TestEqualNoisyDisksKeepTheLeader(t *testing.T) {
 }
 
 func TestWorkOfWhileLeadingIsNotCancelledForTheDiskThatItUses(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		c.SetLatency(2*ms, 2*ms)
 		_, stop := writeSteadily(t, c.Node(c.Leader()), 200*ms)
@@ -159,6 +163,7 @@ func TestWorkOfWhileLeadingIsNotCancelledForTheDiskThatItUses(t *testing.T) {
 
 // The followers' disks become slower during a hand-over, and then all recover.
 func TestLeaderIsElectedSoonAfterDisksRecover(t *testing.T) {
+	tier.Long(t)
 	for _, kill := range []bool{false, true} {
 		var waits []time.Duration
 		for _, at := range []time.Duration{4500 * ms, 5000 * ms, 5500 * ms} {
@@ -220,6 +225,7 @@ func (s hookedStore) Put(ctx context.Context, name string, content io.Reader) er
 
 // A backup takes 20 s, in which the flushes of the node that takes it need 40 ms.
 func TestOwnBackupDoesNotMoveTheLeadership(t *testing.T) {
+	tier.Long(t)
 	var running atomic.Pointer[clustertest.Cluster]
 	var cancelled atomic.Int32
 	dir := t.TempDir()

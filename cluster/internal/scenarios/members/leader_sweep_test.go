@@ -205,7 +205,10 @@ func (p speedPoint) run(t *testing.T, prefer bool) (writes int, elections uint64
 	return writes, elections, leader
 }
 
-func TestLeadershipPolicyCostsFewWritesAtAnySpeed(t *testing.T) { sweep(t, speedPoints()) }
+func TestLeadershipPolicyCostsFewWritesAtAnySpeed(t *testing.T) {
+	tier.Long(t)
+	sweep(t, speedPoints())
+}
 
 func sweep(t *testing.T, points []speedPoint) {
 	for _, p := range points {

@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -76,6 +77,7 @@ func withTwoOfThree(t *testing.T, name string, test func(*testing.T, *cluster.No
 }
 
 func TestNewClusterHasAllFeaturesWithAQuorum(t *testing.T) {
+	tier.Long(t)
 	for name, call := range callsThatNeedALevel {
 		withTwoOfThree(t, name, func(t *testing.T, node *cluster.Node) {
 			if err := call(t.Context(), node); err != nil {

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -165,6 +166,7 @@ func TestMembersOmitsUncommittedChanges(t *testing.T) {
 // TestNonvotersConfirmNoLeader leaves the leader with three of five members, but only one of three
 // voters.
 func TestNonvotersConfirmNoLeader(t *testing.T) {
+	tier.Long(t)
 	testcluster.Run(t, 3, testcluster.WithToken, func(t *testing.T, v *testcluster.Virtual) {
 		leader := v.Leader()
 		v.Joined("d")
@@ -280,6 +282,7 @@ func TestMemberGetsItsVoteWhileOthersWrite(t *testing.T) {
 // TestListOfPeersIsOnlyForTheFirstStart checks that a longer list at a restart adds no members,
 // whereas Join does.
 func TestListOfPeersIsOnlyForTheFirstStart(t *testing.T) {
+	tier.Long(t)
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, func(cfg *cluster.Config) { tune(cfg); testcluster.WithToken(cfg) }, func(t *testing.T, v *testcluster.Virtual) {
 		initialMembers := v.Peers

@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // pods is a cluster whose members find each other through Config.Discover, and can start on any host.
@@ -80,6 +81,7 @@ func (p *pods) mustWork() {
 }
 
 func TestMembersTakeEachOthersAddresses(t *testing.T) {
+	tier.Long(t)
 	for name, hosts := range map[string][]int{"swap": {1, 0, 2}, "rotation": {1, 2, 0}, "swap and rotation": {1, 0, 3, 4, 2}} {
 		t.Run(name, func(t *testing.T) {
 			withPods(t, len(hosts), func(t *testing.T, p *pods) {

@@ -90,6 +90,7 @@ func TestPromotionDoesNotMakeAFastClusterDependOnSlowDisks(t *testing.T) {
 }
 
 func TestMirrorKeepsWritingWhenAllMembersAreSlow(t *testing.T) {
+	tier.Long(t)
 	for _, flushes := range [][]int{{2000, 2000, 2000}, {3000, 3000, 3000}, {4000, 4000, 4000}, {6000, 6000, 6000}, {5000, 2000, 2000}, {2000, 3000, 4000}} {
 		t.Run(fmt.Sprint(flushes), func(t *testing.T) {
 			if flushes[0] < 5000 {
@@ -111,6 +112,7 @@ func TestMirrorKeepsWritingWhenAllMembersAreSlow(t *testing.T) {
 }
 
 func TestMirrorFollowsALaggingMemberIfThereIsNoOther(t *testing.T) {
+	tier.Long(t)
 	for _, when := range []string{"it starts", "its member is cut off"} {
 		t.Run(when, func(t *testing.T) {
 			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {

@@ -41,6 +41,7 @@ func countWrites(t *testing.T, node *cluster.Node, d time.Duration) (writes int)
 }
 
 func TestSlowDisksOnAllMembersKeepTheLeader(t *testing.T) {
+	tier.Long(t)
 	for _, flushes := range [][]int{
 		{5000, 2000, 2000}, {5000, 5000, 5000}, {2000, 5000, 5000}, {8000, 0, 2000}, {0, 5000, 8000},
 		{5000, 2000, 2000, 2000, 2000}, {8000, 0, 0, 2000, 4000}, {0, 0, 5000, 5000, 5000}, {5000, 1000},
@@ -66,6 +67,7 @@ func TestSlowDisksOnAllMembersKeepTheLeader(t *testing.T) {
 }
 
 func TestSlowLeaderHandsOverToAFastQuorum(t *testing.T) {
+	tier.Long(t)
 	for _, flushes := range [][]int{{5000, 0, 0}, {15000, 300, 300}, {10000, 350, 350}, {8000, 700, 700}, {8000, 0, 0, 600, 600}, {5000, 2000, 50, 0, 100}} {
 		t.Run(fmt.Sprint(flushes), func(t *testing.T) {
 			clustertest.Run(t, len(flushes), func(t *testing.T, c *clustertest.Cluster) {
@@ -115,6 +117,7 @@ func TestLeaderDoesNotYieldToASlowQuorumThatItCannotReach(t *testing.T) {
 
 // Each leader's disk becomes slow as soon as it leads, so no hand-over helps.
 func TestHandOversThatDoNotHelpBecomeRare(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node("a")
 		defer scenarios.KeepWriting(t, node)()
@@ -213,6 +216,7 @@ func TestLeaderHandsOverWhileRaftWaitsForItsDisk(t *testing.T) {
 // The hand-over begins after about 4.5 s, and its election takes 3 s if the followers stay as fast.
 // Otherwise any voter may win. If the slowest one wins after a split vote, only about 13 writes fit into the time.
 func TestLeaderIsElectedIfDisksBecomeSlowerDuringAHandOver(t *testing.T) {
+	tier.Long(t)
 	for at := 4500 * time.Millisecond; at <= tier.Pick(5*time.Second, 8*time.Second); at += 250 * time.Millisecond {
 		t.Run(fmt.Sprint(at), func(t *testing.T) {
 			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {

@@ -31,6 +31,7 @@ func mustBeLedAfter(v *testcluster.Virtual, d time.Duration, want string) {
 }
 
 func TestLeadershipFollowsTheLeaderZones(t *testing.T) {
+	tier.Long(t)
 	preferringZones(t, testcluster.WithToken, func(t *testing.T, v *testcluster.Virtual) {
 		mustBeLedAfter(v, 20*time.Second, "a")
 		for _, wait := range []time.Duration{30 * time.Second, time.Minute} {

@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -84,6 +85,7 @@ func testExchangeWithHungDisk(t *testing.T, id string) {
 
 // If e got its vote while c still had one, two of four voters would be down.
 func TestWritesContinueWhenAVoterAndItsReplacementFail(t *testing.T) {
+	tier.Long(t)
 	for _, failsAt := range []string{"a* b* c* d e", "a* b* c d e", "a* b* c d e*"} {
 		testcluster.Run(t, 3, scenarios.InZones("west east north west north"), func(t *testing.T, v *testcluster.Virtual) {
 			v.LeadBy("a")

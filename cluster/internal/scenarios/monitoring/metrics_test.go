@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/certs"
 	"example.com/gstate/tree"
@@ -268,6 +269,7 @@ func TestTraceFollowsAWriteOnItsWay(t *testing.T) {
 
 // TestCertificateExpiryIsAMetric also checks that the metric has no sample without a certificate.
 func TestCertificateExpiryIsAMetric(t *testing.T) {
+	tier.Long(t)
 	authority, err := certs.NewAuthority()
 	if err != nil {
 		t.Fatal(err)

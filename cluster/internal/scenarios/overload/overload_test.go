@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -56,6 +57,7 @@ func serve(t *testing.T, c *clustertest.Cluster, length time.Duration, ids ...st
 func termOf(c *clustertest.Cluster, id string) uint64 { return c.Node(id).Status().Term }
 
 func TestOverloadedClusterKeepsItsLeaderLocksAndSessions(t *testing.T) {
+	tier.Long(t)
 	for _, queue := range []time.Duration{100 * time.Millisecond, 300 * time.Millisecond, 600 * time.Millisecond} {
 		for _, busy := range []struct {
 			name string

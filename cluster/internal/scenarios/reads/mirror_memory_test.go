@@ -12,10 +12,12 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 func TestMirrorWithLessMemoryPausesUntilTheStateFits(t *testing.T) {
+	tier.Long(t)
 	part := make([]any, 1000)
 	for name, grow := range map[string]func(t *testing.T, leader *cluster.Node){
 		"writes": func(t *testing.T, leader *cluster.Node) {

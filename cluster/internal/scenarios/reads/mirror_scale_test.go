@@ -87,6 +87,7 @@ func expectSpreadOverFollowers(t *testing.T, c *clustertest.Cluster, mirrors []*
 }
 
 func TestManyMirrorsConvergeThroughLeaderChanges(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, root := t.Context(), tree.Path{"writes"}
 		term := c.Node(c.Leader()).Status().Term
@@ -266,6 +267,7 @@ func writeInTurn(t *testing.T, nodes []*cluster.Node, writers, writes int) {
 //
 //	SLOW_TESTS=1 go test ./cluster/internal/scenarios/reads -run TestLeaderTrafficDoesNotGrowWithMirrors -v
 func TestLeaderTrafficDoesNotGrowWithMirrors(t *testing.T) {
+	tier.Long(t)
 	const concurrent, idleSeconds = 64, 10
 	loads := []struct {
 		name            string

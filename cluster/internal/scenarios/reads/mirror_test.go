@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -329,6 +330,7 @@ func TestMirrorStopsWhenItsClusterIsReplaced(t *testing.T) {
 }
 
 func TestOlderMirrorHoldsBackTheFeatureLevel(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		c.Node("a").Close()
 		open := func(cfg cluster.Config, known protocol.Level) *cluster.Node {

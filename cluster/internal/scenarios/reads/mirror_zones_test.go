@@ -113,6 +113,7 @@ func TestZonedMirrorDoesNotReturnToAWorseMember(t *testing.T) {
 }
 
 func TestZonedMirrorReturnsToAnUnstableMemberEverLessOften(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		c.Advance(3 * time.Second)
 		home := c.Followers()[0]
@@ -128,6 +129,7 @@ func TestZonedMirrorReturnsToAnUnstableMemberEverLessOften(t *testing.T) {
 }
 
 func TestZonedMirrorsReturnSpreadOut(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 5, func(t *testing.T, c *clustertest.Cluster) {
 		if err := c.Node("a").TransferLeadership(t.Context(), "a"); err != nil {
 			t.Fatal(err)

@@ -224,6 +224,7 @@ func TestReadWithoutAQuorumReportsNoLeader(t *testing.T) {
 // TestLocalReadsOfOneNodeNeverGoBack uses every read path on a node under concurrent writes. Each
 // read must be at least as new as the previous one.
 func TestLocalReadsOfOneNodeNeverGoBack(t *testing.T) {
+	tier.Long(t)
 	node := scenarios.OpenReal(t, 1, nil)[0]
 	ctx := testcluster.Within(t, tier.Pick(300*time.Millisecond, 2*time.Second))
 	var writers sync.WaitGroup

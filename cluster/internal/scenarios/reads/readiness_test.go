@@ -116,6 +116,7 @@ func TestBalancedMirrorSurvivesARollingRestart(t *testing.T) {
 }
 
 func TestMemberWithASlowDiskIsNotReadyAndLosesItsMirror(t *testing.T) {
+	tier.Long(t)
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
 			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
@@ -242,6 +243,7 @@ func TestMirrorGetsASnapshotFromMembersThatAreShortOfMemory(t *testing.T) {
 
 // Raft never completes a future that is pending when it shuts down, and the test's bubble reports the waiter.
 func TestLeaderClosedOnAStalledDiskLeavesNoGoroutine(t *testing.T) {
+	tier.Long(t)
 	for i := range 8 {
 		clustertest.Run(t, 1+2*(i%2), func(t *testing.T, c *clustertest.Cluster) {
 			leader := c.Node(c.Leader())

@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -25,6 +26,7 @@ func (a tenant) reconcile(ctx context.Context, call func(context.Context, *recon
 }
 
 func TestReconcilerUpdateIgnoresOrdersButMissesNoChange(t *testing.T) {
+	tier.Long(t)
 	addOrder := func(tx *cluster.Tx) error { return tx.Put(ordersPath.Child("own"), 1) }
 	for name, c := range map[string]struct {
 		// meanwhile is written by another writer during the Update.

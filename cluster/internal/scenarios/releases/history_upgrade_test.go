@@ -10,11 +10,13 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 // Release 98feba3 stored no history. A node records it from the snapshot after which it replays the log.
 func TestHistoryOfAnUpgradedDirectoryStartsAtItsSnapshot(t *testing.T) {
+	tier.Long(t)
 	const snapshot, last = 12, 24 // revisions of the fixtures
 	for name, storage := range logStores {
 		t.Run(name, func(t *testing.T) {

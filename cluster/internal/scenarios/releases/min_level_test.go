@@ -45,6 +45,7 @@ func addBallast(t *testing.T, node *cluster.Node) {
 }
 
 func TestDataOfEachReleaseBecomesWritableAboveItsLimit(t *testing.T) {
+	tier.Long(t)
 	for _, release := range scenarios.Must(os.ReadDir(testdata + "/releases")) {
 		t.Run(release.Name(), func(t *testing.T) {
 			if release.Name() != firstRelease {
@@ -99,6 +100,7 @@ func upgradeAboveTheLimit(t *testing.T, release string, memberDown bool) {
 }
 
 func TestOldClusterBecomesWritableWithAVoterDown(t *testing.T) {
+	tier.Long(t)
 	for _, name := range []string{"0-plain", "3-plain"} {
 		testcluster.RunStored(t, name, nil, func(t *testing.T, v *testcluster.Virtual) {
 			v.Start("a")
@@ -117,6 +119,7 @@ func TestOldClusterBecomesWritableWithAVoterDown(t *testing.T) {
 }
 
 func TestMemberOfAnOldReleaseKeepsTheOthersFromWriting(t *testing.T) {
+	tier.Long(t)
 	const advice = "member c runs an older release, or one of its mirrors does; " +
 		"stop all members and mirrors and start them with this release, or upgrade through v0.10.0 and v0.11.0"
 	testcluster.RunStored(t, "3-plain", nil, func(t *testing.T, v *testcluster.Virtual) {

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/wal"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -35,6 +36,7 @@ const firstRelease = "98feba3"
 var logStores = map[string]*cluster.Storage{"bolt": nil, "wal": wal.Storage}
 
 func TestDataOfEachReleaseOpens(t *testing.T) {
+	tier.Long(t)
 	if *newRelease != "" {
 		for name, storage := range logStores {
 			writeFixture(t, storage, filepath.Join(testdata, "releases", *newRelease, name))

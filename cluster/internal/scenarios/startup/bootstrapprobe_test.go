@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -144,6 +145,7 @@ func TestMemberThatLostItsDiskElectsNoRemovedMember(t *testing.T) {
 // TestTwoMembersThatLostTheirDisksBeginNoNewCluster keeps the third member running, and covers its
 // Raft RPCs arriving before its response to the log query.
 func TestTwoMembersThatLostTheirDisksBeginNoNewCluster(t *testing.T) {
+	tier.Long(t)
 	for _, delay := range []time.Duration{0, 300 * time.Millisecond} {
 		testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 			v.LeadBy("a")
@@ -204,6 +206,7 @@ func TestFirstStartIsNotDelayedByOthers(t *testing.T) {
 // TestMemberThatRunsElsewhereIsNotReplaced checks that a node with an empty data directory cannot
 // take a member's ID until the member's host is gone.
 func TestMemberThatRunsElsewhereIsNotReplaced(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 		v.Set(v.Leader(), 1)

@@ -44,6 +44,7 @@ func awaitElection(v *testcluster.Virtual) string {
 // TestEmptyMajorityNeverJoinsTheSurvivor starts two empty members, after Init, and c, which has data, at
 // seeded offsets. Some seeds also restart an empty member during the bootstrap.
 func TestEmptyMajorityNeverJoinsTheSurvivor(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(tier.Pick(8, 40)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
@@ -122,6 +123,7 @@ func TestEmptyMajorityFollowsNoFormerLeader(t *testing.T) {
 // TestBootstrapOutlivesItsFirstLeader stops the first leader for good at each step of the bootstrap.
 // One of the others has missed all its entries, and the other one restarts.
 func TestBootstrapOutlivesItsFirstLeader(t *testing.T) {
+	tier.Long(t)
 	for step := range 12 {
 		testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 			v.DelayAll(10 * time.Millisecond)

@@ -137,6 +137,7 @@ func (s *site) undisturbed() func() {
 }
 
 func TestCopiesDoNotStartBesideTheirOriginals(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, grown := range map[string]bool{"grown": true, "unchanged": false} {
 		t.Run(name, func(t *testing.T) {
@@ -163,6 +164,7 @@ func TestCopiesDoNotStartBesideTheirOriginals(t *testing.T) {
 }
 
 func TestCopyOfOneMemberStops(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, prepare := range map[string]func(staging *site){
 		"only the peers reach the original": func(s *site) { s.Net.Cut("staging-a", "a") },
@@ -184,6 +186,7 @@ func TestCopyOfOneMemberStops(t *testing.T) {
 
 // The copies of a and b keep dialing the production's c, and have the higher term.
 func TestCopiesThatStartedBehindAPartitionDoNoHarmWhenItHeals(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, restarted := range []bool{false, true} {
 		t.Run(fmt.Sprint("restarted=", restarted), func(t *testing.T) {
@@ -233,6 +236,7 @@ func (s *site) startReady(id string) {
 }
 
 func TestOldDiskOfAMovedMemberStops(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withCopies(t, true, func(t *testing.T, old, moved *site) {
 		old.Stop("a")
@@ -252,6 +256,7 @@ func TestOldDiskOfAMovedMemberStops(t *testing.T) {
 }
 
 func TestMovedMemberStopsIfItsOldDiskHasTakenItsPlace(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withCopies(t, true, func(t *testing.T, old, moved *site) {
 		old.Stop("a")

@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/wal"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -26,6 +27,7 @@ func openUntilCleanup(t *testing.T, cfg cluster.Config) *cluster.Node {
 }
 
 func TestDevNodeIsReadyAndKeepsDataOnlyInADirectory(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, cfg := range map[string]cluster.Config{
 		"memory": {}, "directory": {Dir: t.TempDir()}, "wal with an ID": {ID: "mine", Dir: t.TempDir(), Storage: wal.Storage},
@@ -89,6 +91,7 @@ func TestDevNamesConflictingFields(t *testing.T) {
 }
 
 func TestDevDirectoryGrowsIntoACluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		dev, path, network := cluster.Config{Dev: true, ID: "a", Dir: t.TempDir()}, tree.Path{"kept"}, memnet.New()

@@ -139,6 +139,7 @@ func (g grown) cut(some, others string) {
 }
 
 func TestMinorityThatLosesItsDisksRejoins(t *testing.T) {
+	tier.Long(t)
 	for name, c := range map[string]struct {
 		initial       int
 		voters, wiped string
@@ -197,6 +198,7 @@ func TestAnyMinorityOfAnyMembershipRejoins(t *testing.T) {
 }
 
 func TestEmptyMembersThatOnlyAFollowerReachesWait(t *testing.T) {
+	tier.Long(t)
 	inGrownCluster(t, 3, "abefd", nil, func(t *testing.T, g grown) {
 		g.wipe("ab")
 		g.cut("ab", "de")
@@ -214,6 +216,7 @@ func TestEmptyMembersThatOnlyAFollowerReachesWait(t *testing.T) {
 }
 
 func TestEmptyMembersWaitForAClusterWithoutAQuorum(t *testing.T) {
+	tier.Long(t)
 	inGrownCluster(t, 3, "abefd", nil, func(t *testing.T, g grown) {
 		g.wipe("ab")
 		g.Stop("d")
@@ -248,6 +251,7 @@ func TestRemovedInitialMembersDoNotBootstrap(t *testing.T) {
 // TestMemberWithdrawsFromABootstrapThatCannotFinish: a has counted b as empty and agreed to
 // bootstrap, but the cluster reaches b before b agrees.
 func TestMemberWithdrawsFromABootstrapThatCannotFinish(t *testing.T) {
+	tier.Long(t)
 	inGrownCluster(t, 3, "abefd", nil, func(t *testing.T, g grown) {
 		g.wipe("ab")
 		g.cut("ab", "def")
@@ -281,6 +285,7 @@ func (g grown) wantSuperseded(ids string) {
 }
 
 func TestNewerClusterStopsWhenItMeetsTheOlder(t *testing.T) {
+	tier.Long(t)
 	for name, c := range map[string]struct {
 		initial int
 		// newer bootstrap the second cluster, or join it. Only met can reach the older one, whose
@@ -333,6 +338,7 @@ func TestNewerClusterStopsWhenItMeetsTheOlder(t *testing.T) {
 }
 
 func TestSupersededMemberDoesNotStartAgain(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	root := t.TempDir()
 	onDisk := func(cfg *cluster.Config) {

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -89,6 +90,7 @@ func wantForeign(t *testing.T, node *cluster.Node) {
 }
 
 func TestMemberOfAnotherBootstrapStopsAndKeepsItsData(t *testing.T) {
+	tier.Long(t)
 	for name, c := range map[string]struct {
 		// items is how many the new cluster writes, and elections how many more the old one has.
 		items, elections int
@@ -159,6 +161,7 @@ func TestMemberOfAnotherBootstrapStopsAndKeepsItsData(t *testing.T) {
 }
 
 func TestLeaderlessMajorityIgnoresAForeignCandidate(t *testing.T) {
+	tier.Long(t)
 	testcluster.Run(t, 5, nil, func(t *testing.T, v *testcluster.Virtual) {
 		writeNumbered(t, v.Nodes["a"], "old", 20)
 		v.Converged()
@@ -224,6 +227,7 @@ func TestNoMemberStoresAWriteBeforeTheIdentity(t *testing.T) {
 }
 
 func TestInterruptedBootstrapEndsWithOneIdentity(t *testing.T) {
+	tier.Long(t)
 	for messages := range 12 {
 		testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 			for _, from := range v.Peers {
@@ -289,6 +293,7 @@ func replaceStored(t *testing.T, v *testcluster.Virtual) {
 }
 
 func TestMemberWithDataFromBeforeIdentitiesStopsInAnotherCluster(t *testing.T) {
+	tier.Long(t)
 	testcluster.RunStored(t, "3-plain", nil, func(t *testing.T, v *testcluster.Virtual) {
 		replaceStored(t, v)
 		writeNumbered(t, v.Nodes["b"], "new", 40)
@@ -297,6 +302,7 @@ func TestMemberWithDataFromBeforeIdentitiesStopsInAnotherCluster(t *testing.T) {
 }
 
 func TestUpgradedClusterAcquiresOneIdentity(t *testing.T) {
+	tier.Long(t)
 	for _, name := range []string{"3-plain", "3-bootstrapped-by-two-releases", "3-bootstrapped-with-one-old-member"} {
 		t.Run(name, func(t *testing.T) {
 			testcluster.RunStored(t, name, nil, func(t *testing.T, v *testcluster.Virtual) {
@@ -377,6 +383,7 @@ func TestNoBootstrapKeepsEmptyMembersWaiting(t *testing.T) {
 }
 
 func TestIdentityInADataDirectory(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	run := func(cfg cluster.Config) (string, error) {
@@ -414,6 +421,7 @@ func TestIdentityInADataDirectory(t *testing.T) {
 }
 
 func TestRecoveryOfAForeignMembersDirectoryCreatesAnIdentity(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	root := t.TempDir()
 	configs := map[string]cluster.Config{}

@@ -14,10 +14,12 @@ import (
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // A cluster has grown from one node to three. After a power cut, the first node returns first, without its volume.
 func TestFirstNodeWithoutItsVolumeWaitsForItsCluster(t *testing.T) {
+	tier.Long(t)
 	for _, restores := range []bool{false, true} {
 		store := &backup.Archive{Store: backup.Dir(t.TempDir())}
 		inGrownCluster(t, 1, "abc", func(cfg *cluster.Config) {
@@ -85,6 +87,7 @@ func TestSoleNodeWithTLSNeedsInit(t *testing.T) {
 
 // The operator follows the advice of a node that waits, and the other node restarts meanwhile.
 func TestInitOnOneWaitingNodeLetsAQuorumBootstrap(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 0, tune, func(t *testing.T, v *testcluster.Virtual) {
@@ -141,6 +144,7 @@ func TestChangedPeerListEndsThePermissionOfInit(t *testing.T) {
 }
 
 func TestWaitingNodeCanStartWithAShorterPeerList(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 0, tune, func(t *testing.T, v *testcluster.Virtual) {
@@ -157,6 +161,7 @@ func TestWaitingNodeCanStartWithAShorterPeerList(t *testing.T) {
 
 // A member without its disk waits for a quorum, and the operator tries another peer list meanwhile.
 func TestChangedPeerListDoesNotMakeANodeForgetItsCluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, peers := range []string{"c", "abcd"} {
 		tune, _ := scenarios.OnDisk(t)
@@ -196,6 +201,7 @@ func TestChangedPeerListDoesNotMakeANodeForgetItsCluster(t *testing.T) {
 }
 
 func TestInitRefuses(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // The leader's connections to the frozen process would time out only after 10 s each.
 func TestLeaderLeavesAFrozenProcessForItsSuccessor(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, grown := range []bool{false, true} {
 		t.Run(fmt.Sprint("grown=", grown), func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/certs"
 	"example.com/gstate/tree"
@@ -150,6 +151,7 @@ func mustWriteWithin(t *testing.T, node *cluster.Node, d time.Duration) {
 }
 
 func TestLeaderIsReplacedWithoutDNS(t *testing.T) {
+	tier.Long(t)
 	for name, fault := range dnsOutages {
 		withAndWithoutTLS(t, name, func(t *testing.T, v *testcluster.Virtual, dns *fakeDNS) {
 			v.StartAll()
@@ -173,6 +175,7 @@ func TestFastFailoverWorksWithNames(t *testing.T) {
 }
 
 func TestMirrorMovesWithoutDNS(t *testing.T) {
+	tier.Long(t)
 	for name, fault := range dnsOutages {
 		withAndWithoutTLS(t, name, func(t *testing.T, v *testcluster.Virtual, dns *fakeDNS) {
 			v.StartAll()
@@ -195,6 +198,7 @@ func TestMirrorMovesWithoutDNS(t *testing.T) {
 }
 
 func TestSlowLookupsOnlyDelayAStart(t *testing.T) {
+	tier.Long(t)
 	for _, delay := range []time.Duration{5100 * time.Millisecond, 20 * time.Second} {
 		withAndWithoutTLS(t, delay.String(), func(t *testing.T, v *testcluster.Virtual, dns *fakeDNS) {
 			dns.set(lookupsTake(delay))

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -58,6 +59,7 @@ func (g grown) startOld(ids string) (old []*cluster.Node, stop func()) {
 }
 
 func TestOldDisksWithoutAQuorumDoNotStopARestoredCluster(t *testing.T) {
+	tier.Long(t)
 	for _, r := range []rebuilt{
 		{1, "abc", "ade", "c"},
 		{1, "abc", "a", "b"},
@@ -137,6 +139,7 @@ func TestMemberThatRestoresByItselfStopsForItsCluster(t *testing.T) {
 }
 
 func TestRestoredClusterStopsForTheOldQuorum(t *testing.T) {
+	tier.Long(t)
 	for name, running := range map[string]string{"with a quorum": "abc", "before it has caught up": "a"} {
 		t.Run(name, func(t *testing.T) {
 			rebuilt{3, "abcdefg", "abc", "defg"}.run(t, func(t *testing.T, g grown) {
@@ -154,6 +157,7 @@ func TestRestoredClusterStopsForTheOldQuorum(t *testing.T) {
 }
 
 func TestRestoredClusterOfMostlyNewVotersKeepsRunningBesideTheOldQuorum(t *testing.T) {
+	tier.Long(t)
 	rebuilt{1, "abc", "ade", "bc"}.run(t, func(t *testing.T, g grown) {
 		old, stop := g.startOld("bc")
 		defer stop()
@@ -181,6 +185,7 @@ func (s *site) rebuild() {
 
 // The copies of b and c are a quorum of the old cluster, and still know a at its address.
 func TestRestoredClusterSurvivesOldCopiesOfItsRunningMembers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withCopies(t, true, func(t *testing.T, restored, copies *site) {
 		restored.rebuild()
@@ -213,6 +218,7 @@ func (n staleNames) Dial(ctx context.Context, address string) (net.Conn, error) 
 
 // The names have moved to the restored cluster, but the old b and c still reach each other.
 func TestRestoredClusterSurvivesOldCopiesThatClaimItsAddresses(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withCopies(t, true, func(t *testing.T, restored, copies *site) {
 		restored.rebuild()

@@ -112,6 +112,7 @@ func TestChangedPeerListNeverMakesTwoWritableClusters(t *testing.T) {
 // The new nodes meet a. They must not bootstrap, even after Init and after a
 // has gone, and the advice in the error must work with their data directories.
 func TestNodesThatRefusedToBootstrapCanJoin(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 1, func(cfg *cluster.Config) { tune(cfg); testcluster.WithToken(cfg) }, func(t *testing.T, v *testcluster.Virtual) {
@@ -148,6 +149,7 @@ func TestNodesThatRefusedToBootstrapCanJoin(t *testing.T) {
 
 // b never reaches a, so nothing tells it that its peer list is wrong.
 func TestNodeThatNeverTookPartInItsPeerListCanJoin(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 1, func(cfg *cluster.Config) { tune(cfg); testcluster.WithToken(cfg) }, func(t *testing.T, v *testcluster.Virtual) {
@@ -167,6 +169,7 @@ func TestNodeThatNeverTookPartInItsPeerListCanJoin(t *testing.T) {
 }
 
 func TestOutdatedPeerListWorksUntilItsNodesRunAnotherCluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 1, func(cfg *cluster.Config) { tune(cfg); testcluster.WithToken(cfg) }, func(t *testing.T, v *testcluster.Virtual) {
@@ -203,6 +206,7 @@ func TestOutdatedPeerListWorksUntilItsNodesRunAnotherCluster(t *testing.T) {
 }
 
 func TestBootstrapResumesWhenAWrongPeerListIsCorrected(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 0, tune, func(t *testing.T, v *testcluster.Virtual) {

@@ -115,6 +115,7 @@ func keyedAdd(query string, args ...any) string {
 }
 
 func TestRepeatedWriteIsNotAppliedAgainByAReplacedCluster(t *testing.T) {
+	tier.Long(t)
 	for _, how := range replacements {
 		for _, level := range []protocol.Level{protocol.KnownLevel, protocol.MinLevel}[:tier.Pick(1, 2)] {
 			t.Run(fmt.Sprint(how, " at level ", level), func(t *testing.T) {
@@ -157,6 +158,7 @@ func TestRepeatedWriteIsNotAppliedAgainByAReplacedCluster(t *testing.T) {
 }
 
 func TestRepeatedWriteIsNotAppliedByAClusterThatAwaitsItsRestore(t *testing.T) {
+	tier.Long(t)
 	for _, level := range []protocol.Level{protocol.MinLevel, protocol.KnownLevel} {
 		withReplaceable(t, level, func(cluster.WriteTrace) {}, func(t *testing.T, r *replaceable) {
 			for _, since := range []uint64{1, 1 << 60, 1<<64 - 1} {
@@ -168,6 +170,7 @@ func TestRepeatedWriteIsNotAppliedByAClusterThatAwaitsItsRestore(t *testing.T) {
 }
 
 func TestReplacedClusterDoesNotResolveAWriteOfTheLostOne(t *testing.T) {
+	tier.Long(t)
 	for _, how := range replacements {
 		t.Run(how, func(t *testing.T) {
 			written := make(chan cluster.WriteID, 100)

@@ -7,10 +7,12 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 func TestRestartedMemberHasItsWritesWhenOpenReturns(t *testing.T) {
+	tier.Long(t)
 	for name, stop := range map[string]func(*testcluster.Virtual, string){"stop": (*testcluster.Virtual).Stop, "kill": (*testcluster.Virtual).Kill} {
 		t.Run(name, func(t *testing.T) {
 			testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {

@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // totalLoss is a cluster of a, b and c that has lost all its disks, and whose nodes are stopped.
@@ -122,6 +123,7 @@ func TestLateMemberOfAnOldReleaseWorksOnceUpgraded(t *testing.T) {
 }
 
 func TestAdviceOfANewClusterWithAnEmptyStoreWorks(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for advice, follow := range map[string]func(*totalLoss){
 		"member c does not respond; start it": func(l *totalLoss) { l.Start("c") },

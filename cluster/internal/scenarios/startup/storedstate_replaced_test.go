@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/wal"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -64,6 +65,7 @@ func TestStoredStateOfAnInterruptedReadmissionIsNotServed(t *testing.T) {
 }
 
 func TestStoredStateFollowsSnapshotsRestoresAndRecoveries(t *testing.T) {
+	tier.Long(t)
 	for name, storage := range map[string]*cluster.Storage{"bolt": nil, "wal": wal.Storage} {
 		t.Run(name, func(t *testing.T) {
 			scenarios.SkipIfUnsupported(t, storage)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func shutDown(t *testing.T, v *testcluster.Virtual, ids ...string) {
@@ -20,6 +21,7 @@ func shutDown(t *testing.T, v *testcluster.Virtual, ids ...string) {
 
 // Raft cannot replace lost entries that are in a snapshot, so neither stop of "a" may put them there.
 func TestNewerVolumeFollowsTheQuorumAfterShutdowns(t *testing.T) {
+	tier.Long(t)
 	root, copies := t.TempDir(), t.TempDir()
 	testcluster.Run(t, 3, inDirs(root, nil, true), func(t *testing.T, v *testcluster.Virtual) {
 		copyVolume := func(id string) {

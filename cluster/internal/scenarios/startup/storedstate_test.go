@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/wal"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -46,6 +47,7 @@ func inDirs(root string, storage *cluster.Storage, serve bool) func(*cluster.Con
 }
 
 func TestStoredStateIsServedWithoutQuorum(t *testing.T) {
+	tier.Long(t)
 	for name, tune := range map[string]func(*cluster.Config){
 		"memory": serveWithoutQuorum, "bolt": inDirs(t.TempDir(), nil, true), "wal": inDirs(t.TempDir(), wal.Storage, true),
 		"snapshots": func(cfg *cluster.Config) { cfg.ServeWithoutQuorum, cfg.SnapshotEntries, cfg.TrailingLogs = true, 2, 1 },
@@ -130,6 +132,7 @@ func TestStoredStateOmitsAnUncommittedTail(t *testing.T) {
 }
 
 func TestStoredStateNeedsAMarkOfTheSameLog(t *testing.T) {
+	tier.Long(t)
 	var foreign []byte
 	for range 2 { // the two clusters have the same members and writes
 		root := t.TempDir()

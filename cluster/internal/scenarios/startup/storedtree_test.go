@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func wantCountInTree(t *testing.T, node *cluster.Node, want int64) {
@@ -19,6 +20,7 @@ func wantCountInTree(t *testing.T, node *cluster.Node, want int64) {
 }
 
 func TestTreeHasTheStoredStateWithoutQuorum(t *testing.T) {
+	tier.Long(t)
 	for name, tune := range map[string]func(*cluster.Config){
 		"memory": nil, "bolt": inDirs(t.TempDir(), nil, false),
 		"snapshots": func(cfg *cluster.Config) { cfg.SnapshotEntries, cfg.TrailingLogs = 2, 1 },

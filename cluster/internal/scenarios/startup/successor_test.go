@@ -8,11 +8,13 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 )
 
 // Only b and the successor of a have the writes, so the old a and c could elect a leader without them.
 func TestThawedProcessYieldsToItsSuccessor(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, c := range []struct{ grown, leaderLost bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
@@ -46,6 +48,7 @@ func TestThawedProcessYieldsToItsSuccessor(t *testing.T) {
 
 // The old process cannot tell a quorum at new addresses from a cluster of copies, so an operator must stop it.
 func TestSuccessorReportsAThawedProcessAfterAQuorumHasMoved(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withCopies(t, false, func(t *testing.T, old, moved *site) {
 		old.LeadBy("b")
@@ -66,6 +69,7 @@ func TestSuccessorReportsAThawedProcessAfterAQuorumHasMoved(t *testing.T) {
 }
 
 func TestClusterThatInheritsAnAddressOfAnotherKeepsRunning(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, younger := range []string{"staging", "production"} {
 		t.Run(younger+" is younger", func(t *testing.T) {

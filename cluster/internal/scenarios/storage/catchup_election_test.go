@@ -6,6 +6,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // slowTransfer is a cluster in which sender has begun a snapshot that takes a minute to reach receiver.
@@ -38,6 +39,7 @@ func (s slowTransfer) elect(id string) {
 }
 
 func TestSnapshotTransferOutlastsAnElection(t *testing.T) {
+	tier.Long(t)
 	for name, test := range map[string]struct {
 		meanwhile    func(s slowTransfer)
 		maxSnapshots int32

@@ -115,6 +115,7 @@ func (s *receivedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, 
 }
 
 func TestLeaderWithSlowFlushesKeepsItsLeasesWhenItYields(t *testing.T) {
+	tier.Long(t)
 	testcluster.Run(t, 3, scenarios.NoHistory, func(t *testing.T, v *testcluster.Virtual) {
 		slow, lease := v.Leader(), tree.Path{"lease"}
 		v.DelayAll(2 * time.Millisecond)

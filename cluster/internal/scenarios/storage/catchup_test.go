@@ -21,6 +21,7 @@ import (
 // TestFollowerThatMissedManyWritesCatchesUpThroughASnapshot uses real files
 // and sockets.
 func TestFollowerThatMissedManyWritesCatchesUpThroughASnapshot(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	writes, writers := tier.Pick[int64](2000, 200_000), tier.Pick(8, 512)
 	var configs []cluster.Config

@@ -9,12 +9,14 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 // A small state has a snapshot every 16 MiB, but its log is compacted only every 64 MiB. A mirror that needs
 // a snapshot resets its watches, so more frequent snapshots must not shorten the log.
 func TestFrequentSnapshotsDoNotShortenTheLog(t *testing.T) {
+	tier.Long(t)
 	for _, c := range []struct {
 		name                    string
 		bytes, budget, trailing uint64
@@ -87,6 +89,7 @@ func TestShutdownKeepsTheLogThatASnapshotHasKept(t *testing.T) {
 
 // The default threshold of bytes causes a snapshot every 16 writes, which must not restart the count of entries.
 func TestSnapshotEntriesLimitTheLogOfLargeWrites(t *testing.T) {
+	tier.Long(t)
 	const trailing = 4
 	for _, c := range []struct {
 		name    string

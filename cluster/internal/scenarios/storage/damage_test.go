@@ -28,6 +28,7 @@ import (
 // whose entries are not in the log. With an older snapshot the member would serve stale state and
 // lack entries that it has acknowledged.
 func TestMemberWhoseNewestSnapshotIsDamagedDoesNotStartFromAnOlderOne(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, file := range map[string]string{"state": "state.bin", "description": "meta.json"} {
 		t.Run(name, func(t *testing.T) {
@@ -224,6 +225,7 @@ func TestUnfinishedSnapshotsOfFormerProcessesAreRemoved(t *testing.T) {
 // TestSnapshotThatAnotherProcessWritesIsLeftAlone checks that a node that cannot lock the data
 // directory deletes nothing from it.
 func TestSnapshotThatAnotherProcessWritesIsLeftAlone(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	cfg := soleMemberPeers(t)
 	open(t, cfg)
@@ -251,6 +253,7 @@ func TestOpenWithAStoreOfItsOwnIsTheSameAtEveryStart(t *testing.T) {
 // TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess matters because the log is
 // memory-mapped, so a disk read error or a truncated file raises a signal.
 func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
+	tier.Long(t)
 	head := int64(2 * os.Getpagesize())
 	for name, damage := range map[string]func(*os.File) error{
 		"unreadable": func(log *os.File) error { return log.Truncate(head) },

@@ -19,6 +19,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -118,6 +119,7 @@ func TestFullVoterIsNoPartOfAMajorityAndIsReplaced(t *testing.T) {
 }
 
 func TestDeletedDataDirsStopWritesButAllowABackup(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	if datadir.OpenFilesArePinned {
 		t.Skip("this system does not delete an open file")
@@ -145,6 +147,7 @@ func TestDeletedDataDirsStopWritesButAllowABackup(t *testing.T) {
 }
 
 func TestSnapshotLeavesDiskSpaceForTheLog(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	useDirs, dir := scenarios.OnDisk(t)
 	var free atomic.Uint64

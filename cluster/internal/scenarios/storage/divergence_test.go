@@ -158,6 +158,7 @@ func TestClusterAtRestWritesNothing(t *testing.T) {
 // state, because its own snapshot is wrong too. It keeps the dump, and starts once a majority of
 // the others responds.
 func TestDivergedMemberRequiresRejoin(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	withDir := func(cfg *cluster.Config) {

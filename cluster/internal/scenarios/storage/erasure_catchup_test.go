@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -47,6 +48,7 @@ func mustEraseWholeLog(t *testing.T, v *testcluster.Virtual) {
 }
 
 func TestSnapshotTransferOutlastsErasures(t *testing.T) {
+	tier.Long(t)
 	for _, pause := range []time.Duration{time.Second, 9 * time.Second} {
 		t.Run(pause.String(), func(t *testing.T) {
 			testcluster.Run(t, 3, eraseOften, func(t *testing.T, v *testcluster.Virtual) {
@@ -69,6 +71,7 @@ func TestSnapshotTransferOutlastsErasures(t *testing.T) {
 }
 
 func TestMirrorsSnapshotOutlastsErasures(t *testing.T) {
+	tier.Long(t)
 	withTunedMirror(t, eraseOften, func(t *testing.T, v *testcluster.Virtual, open func(int) *cluster.Node) {
 		stop := compactEvery(t, v.Node("a"), time.Second)
 		defer stop()

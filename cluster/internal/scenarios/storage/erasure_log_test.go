@@ -52,6 +52,7 @@ func appendText(store logfile.Store, text string, count, size int) error {
 
 // Opening a log verifies its structure and the checksum of every entry.
 func TestErasureOfALogInUse(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	forEachLogFile(t, func(name string, backend *logfile.Backend) {
 		for seed := range uint64(tier.Pick(3, 30)) {

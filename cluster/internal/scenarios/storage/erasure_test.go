@@ -170,6 +170,7 @@ func (c *erasureCluster) expectErased() {
 }
 
 func TestCompactedValueLeavesTheDisks(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	runErasure(t, tier.Pick(1, 3), nil, func(t *testing.T, c *erasureCluster) {
 		c.store()
@@ -191,6 +192,7 @@ func TestCompactedValueLeavesTheDisks(t *testing.T) {
 }
 
 func TestExpiredValueLeavesTheDisksDespiteRestarts(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	age := tier.Pick(time.Hour, cluster.DefaultHistoryAge)
 	for _, restartEvery := range []time.Duration{10 * time.Minute, 100 * time.Hour} {
@@ -223,6 +225,7 @@ func TestExpiredValueLeavesTheDisksDespiteRestarts(t *testing.T) {
 
 // The cursor of a reaction holds the history, also if no change affects its query.
 func TestIdleReactionDoesNotKeepAnExpiredValue(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const age = time.Minute
 	runErasure(t, 1, func(cfg *cluster.Config) { cfg.HistoryAge = age }, func(t *testing.T, c *erasureCluster) {
@@ -245,6 +248,7 @@ func TestIdleReactionDoesNotKeepAnExpiredValue(t *testing.T) {
 }
 
 func TestErasureSurvivesCrashesAndFullDisks(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for seed := range uint64(tier.Pick(1, 10)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -272,6 +276,7 @@ func TestErasureSurvivesCrashesAndFullDisks(t *testing.T) {
 }
 
 func TestMemberThatWasDownErasesSoonAfterItsStart(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	runErasure(t, 3, nil, func(t *testing.T, c *erasureCluster) {
 		c.store()
@@ -287,6 +292,7 @@ func TestMemberThatWasDownErasesSoonAfterItsStart(t *testing.T) {
 
 // Such a follower applies no entry after its start.
 func TestRestartedFollowerOfAnIdleClusterErases(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	// A low SnapshotAge shortens the erasure to a minute.
 	runErasure(t, 3, func(cfg *cluster.Config) { cfg.SnapshotAge = 2 * time.Minute }, func(t *testing.T, c *erasureCluster) {
@@ -308,6 +314,7 @@ func TestRestartedFollowerOfAnIdleClusterErases(t *testing.T) {
 }
 
 func TestErasureDeletesTheDataOfADivergence(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	runErasure(t, 1, nil, func(t *testing.T, c *erasureCluster) {
 		c.store()
@@ -323,6 +330,7 @@ func TestErasureDeletesTheDataOfADivergence(t *testing.T) {
 }
 
 func TestIdleMemberErasesOnlyOnce(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	runErasure(t, 1, nil, func(t *testing.T, c *erasureCluster) {
 		c.store()

@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -40,6 +41,7 @@ func (v *networkVolume) StoreLogs(entries []*raft.Log) error {
 }
 
 func TestMemberStopsWhenLookupsHangWithItsDisk(t *testing.T) {
+	tier.Long(t)
 	for role, pick := range map[string]func(*testcluster.Virtual) string{
 		"leader": (*testcluster.Virtual).Leader, "follower": (*testcluster.Virtual).Follower,
 	} {

@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // withTwoSnapshots runs test on the stopped sole member "a", whose log does not reach back to its older snapshot.
@@ -61,6 +62,7 @@ func recoveryRefusesDamage(t *testing.T, cfg cluster.Config) bool {
 }
 
 func TestInspectAndAStartAgreeOnSnapshotMetadata(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, c := range []struct{ name, pattern, replacement string }{
 		{"index", `"Index":`, `${0}9`},

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -56,6 +57,7 @@ func contentsOf(t *testing.T, dir string) map[string]string {
 }
 
 func TestInspectDescribesDataDirWithoutModifyingIt(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	cfg, node := usedDataDir(t)
 	if _, err := cluster.Inspect(cfg.Dir, nil, nil); !errors.Is(err, cluster.ErrInUse) {

@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -26,6 +27,7 @@ func crashCopy(t *testing.T, dir string) string {
 }
 
 func TestEntriesInTheJournalSurviveACrash(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
@@ -72,6 +74,7 @@ func TestEntriesInTheJournalSurviveACrash(t *testing.T) {
 }
 
 func TestDamagedJournalPreventsTheStart(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {

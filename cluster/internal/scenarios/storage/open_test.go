@@ -19,6 +19,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -103,6 +104,7 @@ func TestOpenIsTheSameCallAtEveryStart(t *testing.T) {
 }
 
 func TestOpenRefuses(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	cases := map[string]struct {
 		spoil func(t *testing.T, cfg *cluster.Config)

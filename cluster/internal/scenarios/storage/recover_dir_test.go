@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -70,6 +71,7 @@ func TestRecoveryLeavesTheDataDirectoryInPlace(t *testing.T) {
 
 // The renames of a recovery are undone one by one, which gives the states after a crash.
 func TestRecoveryResumesAfterEveryRename(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 2, tune, func(t *testing.T, v *testcluster.Virtual) {

@@ -16,12 +16,14 @@ import (
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/certs"
 	"example.com/gstate/tree"
 )
 
 func TestRecoverFromOneOfThreeMembers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
@@ -111,6 +113,7 @@ func oldMembersDoNoHarm(v *testcluster.Virtual, node *cluster.Node) {
 
 // A member that has joined has no peer list, so the voters and their addresses come from its log.
 func TestMemberThatHasJoinedBecomesTheClusterThatIsLeft(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 2, func(cfg *cluster.Config) { tune(cfg); testcluster.WithToken(cfg) }, func(t *testing.T, v *testcluster.Virtual) {
@@ -141,6 +144,7 @@ func TestMemberThatHasJoinedBecomesTheClusterThatIsLeft(t *testing.T) {
 
 // A recovery that is interrupted between its steps can be repeated.
 func TestInterruptedRecoveryIsRepeated(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
@@ -171,6 +175,7 @@ func TestInterruptedRecoveryIsRepeated(t *testing.T) {
 
 // Members that were waiting for readmission wait in vain once the survivor has been recovered.
 func TestWipedMembersAreToldToJoinTheRecoveredCluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
@@ -198,6 +203,7 @@ func TestWipedMembersAreToldToJoinTheRecoveredCluster(t *testing.T) {
 }
 
 func TestSoleInitialMemberIsRecoveredUnderANewName(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	name := "first"
@@ -225,6 +231,7 @@ func TestSoleInitialMemberIsRecoveredUnderANewName(t *testing.T) {
 }
 
 func TestExpiredCertificateMakesNoSecondClusterBesideALivingOne(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, expired := range map[string][]string{"its own": {"a"}, "those of the others": {"b", "c"}} {
 		t.Run(name, func(t *testing.T) {
@@ -266,6 +273,7 @@ func withCertificates(t *testing.T, brief []string) func(*cluster.Config) {
 }
 
 func TestRecoveredClusterContinuesItsBackups(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	archive := &backup.Archive{Store: backup.Dir(t.TempDir())}

@@ -9,12 +9,14 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 // TestFlippedBitInAnOldSnapshotCostsNoOther also checks that the corrupt snapshot is deleted once
 // it is superseded.
 func TestFlippedBitInAnOldSnapshotCostsNoOther(t *testing.T) {
+	tier.Long(t)
 	for name, flipped := range map[string]string{"it has no id": `"IE"`, "it cannot be read": `#ID"`} {
 		t.Run(name, func(t *testing.T) {
 			var dir string

@@ -15,10 +15,12 @@ import (
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/wal"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // A script may run its next command as soon as the old process has released its port.
 func TestNextProcessWaitsForAShutdownSnapshot(t *testing.T) {
+	tier.Long(t)
 	for name, c := range map[string]struct {
 		storage *cluster.Storage
 		stall   time.Duration

@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -67,6 +68,7 @@ func TestShutdownSnapshotsKeepWhatIsBesideTheTree(t *testing.T) {
 }
 
 func TestReadmittedMemberStartsFromItsShutdownSnapshot(t *testing.T) {
+	tier.Long(t)
 	onDisk, _ := scenarios.OnDisk(t)
 	runWithHistory(t, 3, onDisk, func(t *testing.T, v *testcluster.Virtual) {
 		writeLongLog(t, v.Node("a"))

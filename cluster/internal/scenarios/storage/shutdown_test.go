@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -77,6 +78,7 @@ func startWithTree(t *testing.T, v *testcluster.Virtual, id string, want *tree.T
 }
 
 func TestShutdownSnapshotsKeepTheHistory(t *testing.T) {
+	tier.Long(t)
 	onDisk, _ := scenarios.OnDisk(t)
 	runWithHistory(t, 3, onDisk, func(t *testing.T, v *testcluster.Virtual) {
 		since, orders := scenarios.WriteOrders(t, v.Node("a"))
@@ -98,6 +100,7 @@ func TestShutdownSnapshotsKeepTheHistory(t *testing.T) {
 }
 
 func TestShutdownSkipsTheSnapshot(t *testing.T) {
+	tier.Long(t)
 	withFree := func(free uint64) func(*cluster.Config) {
 		return func(cfg *cluster.Config) { scenarios.MeasureDiskBy(cfg, func() uint64 { return free }) }
 	}
@@ -196,6 +199,7 @@ func duringSnapshots(v *testcluster.Virtual, write func() error) *cluster.Node {
 }
 
 func TestInterruptedShutdownSnapshotLosesNothing(t *testing.T) {
+	tier.Long(t)
 	type stop struct {
 		*testcluster.Virtual
 		cancel func()

@@ -10,11 +10,13 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 // The quorum is restored from older volumes, and the writes that it has lost are in the snapshot of "a".
 func TestMemberStopsIfTheLeaderLacksItsSnapshot(t *testing.T) {
+	tier.Long(t)
 	for name, c := range map[string]struct {
 		writes           int
 		serve, compacted bool

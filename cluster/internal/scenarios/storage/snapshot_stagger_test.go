@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -49,6 +50,7 @@ func expectSnapshots(t *testing.T, when string, got, want map[string][]int) {
 }
 
 func TestMembersStaggerTheirSnapshots(t *testing.T) {
+	tier.Long(t)
 	tune := func(cfg *cluster.Config) { cfg.MemoryBudget, cfg.NoHistory = staggerBudget, true }
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
 		v.Converged()

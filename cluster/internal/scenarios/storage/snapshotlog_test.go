@@ -65,6 +65,7 @@ func TestMemberWhoseLogContradictsASnapshotCatchesUp(t *testing.T) {
 // stale entries lie before the snapshot. The number of valid entries before them determines where
 // Raft's AppendEntries batches end, and so whether the stale ones would be exposed.
 func TestEntriesThatWereNeverCommittedAreNeverShown(t *testing.T) {
+	tier.Long(t)
 	for good := 0; good < 17; good += tier.Pick(8, 1) {
 		t.Run(fmt.Sprint(good, " entries before them"), func(t *testing.T) {
 			often := func(cfg *cluster.Config) { cfg.SnapshotEntries, cfg.TrailingLogs = 20, 50 }

@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -154,6 +155,7 @@ func TestAFilteredEventHasTheAutomaticDeletionsOfItsOwnEntries(t *testing.T) {
 }
 
 func TestAFilteredEventHasOnlyTheReasonsOfItsOwnEntries(t *testing.T) {
+	tier.Long(t)
 	type job struct {
 		Tenant string `json:"tenant"`
 	}

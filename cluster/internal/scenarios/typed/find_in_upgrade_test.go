@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -51,6 +52,7 @@ func storeSignedUp(tb testing.TB, node *cluster.Node, count int) {
 }
 
 func TestSignUpsThroughoutAnUpgradeLoseNothing(t *testing.T) {
+	tier.Long(t)
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
 		v.StartAt(protocol.SearchLevel - 1)
 		v.DelayAll(2 * time.Millisecond)

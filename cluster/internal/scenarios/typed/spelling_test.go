@@ -19,6 +19,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -78,6 +79,7 @@ func follow[E any](watch iter.Seq2[E, error], update func(E, map[string]bool)) m
 }
 
 func TestSearchesAgreeWithGetOnKeysInAnotherCase(t *testing.T) {
+	tier.Long(t)
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -172,6 +173,7 @@ func TestOneOfCompetingWritersGetsAUniqueValue(t *testing.T) {
 }
 
 func TestAThousandCallersSignUp(t *testing.T) {
+	tier.Long(t)
 	for _, addresses := range []int{1, 500} {
 		atBothLevels(t, func(t *testing.T, v *testcluster.Virtual) {
 			ctx := testcluster.Within(t, time.Minute)

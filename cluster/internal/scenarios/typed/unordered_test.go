@@ -131,6 +131,7 @@ func (r *tagged[S]) UnmarshalJSON(data []byte) error {
 }
 
 func TestUnorderedSetsLoseNoFieldAndNoEdit(t *testing.T) {
+	tier.Long(t)
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node(c.Leader())
 		checkUnordered[mapSet](t, node, `["a","b"]`, `["a","c"]`)

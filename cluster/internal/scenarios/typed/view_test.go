@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/internal/testhook"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -119,6 +120,7 @@ func TestViewThatPanicsGetsTheSameStepAgain(t *testing.T) {
 }
 
 func TestViewFollowsBeyondTheWorkLimitOfWatches(t *testing.T) {
+	tier.Long(t)
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
 		node := v.Nodes[v.Leader()]
 		links, big := map[string]any{}, map[string]any{}

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/internal/testhook"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -127,6 +128,7 @@ func (c *earlyCluster) restartEarly() {
 }
 
 func TestReadIncludesWhatAFollowerHasShown(t *testing.T) {
+	tier.Long(t)
 	for name, afterwards := range map[string]func(c *earlyCluster){
 		"silent":    func(*earlyCluster) {},
 		"dead":      func(c *earlyCluster) { c.Kill(c.early) },

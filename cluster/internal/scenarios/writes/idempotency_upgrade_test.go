@@ -13,11 +13,13 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 // Feature level 8 changes how keys are stored. After each step, every node gets a new write and all earlier ones again.
 func TestRepeatedWriteIsAppliedOnceThroughoutAnUpgrade(t *testing.T) {
+	tier.Long(t)
 	const before protocol.Level = 7
 	short := func(cfg *cluster.Config) { cfg.SnapshotAge, cfg.TrailingLogs = time.Second, 1 }
 	testcluster.Run(t, 0, short, func(t *testing.T, v *testcluster.Virtual) {

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -38,6 +39,7 @@ func medianLatency(t *testing.T, node *cluster.Node, writes int) time.Duration {
 
 // TestWriteTakesNoNeedlessRoundTrip runs in virtual time, where only the network takes any.
 func TestWriteTakesNoNeedlessRoundTrip(t *testing.T) {
+	tier.Long(t)
 	for _, roundTrip := range []time.Duration{2 * time.Millisecond, 20 * time.Millisecond} {
 		t.Run(fmt.Sprint(roundTrip), func(t *testing.T) {
 			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
@@ -61,6 +63,7 @@ func TestWriteTakesNoNeedlessRoundTrip(t *testing.T) {
 
 // TestRoundTripsOfCallsOnAFollower counts them in virtual time, where only the network takes any.
 func TestRoundTripsOfCallsOnAFollower(t *testing.T) {
+	tier.Long(t)
 	const measuredCalls = 21
 	type call = func(ctx context.Context)
 	path := tree.Path{"item"}

@@ -271,6 +271,7 @@ func TestEphemeralItemOutlivesLeaders(t *testing.T) {
 
 // TestEphemeralItemOutlivesShortCuts checks that a lost keepalive is retried in time.
 func TestEphemeralItemOutlivesShortCuts(t *testing.T) {
+	tier.Long(t)
 	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 		id := v.Follower()
 		registerItems(t, v.Nodes[id])

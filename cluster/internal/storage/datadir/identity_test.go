@@ -6,11 +6,14 @@ import (
 	"path/filepath"
 	"reflect"
 	"testing"
+
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // TestBitFlipInIdentityDoesNotDiscardTheLog guards against a bit flip in the key
 // "formed", which would make the member look unbootstrapped and delete its log.
 func TestBitFlipInIdentityDoesNotDiscardTheLog(t *testing.T) {
+	tier.Long(t)
 	dir, want := t.TempDir(), NewIdentity("a", "c", []string{"a", "b"})
 	bootstrapped := want
 	bootstrapped.Bootstrapped = true

@@ -20,6 +20,7 @@ import (
 // TestCrashAtAnyPointKeepsTheLog compares a store with raft.InmemStore. A crash before any write
 // must leave the log as it was before or after the step, and a crash after the step as after it.
 func TestCrashAtAnyPointKeepsTheLog(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(tier.Pick(2, 100)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		f, model := newFixture(t), raft.NewInmemStore()

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/storage/journal"
 	"example.com/gstate/fsm/protocol"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -96,6 +97,7 @@ func checkCrashed(t *testing.T, dir string, before, after indexRange) (refused b
 }
 
 func TestCrashAfterAnyTransactionKeepsTheLog(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	path := filepath.Join(dir, datadir.BoltFile)
 	var before, after indexRange

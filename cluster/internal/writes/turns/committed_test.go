@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -214,6 +215,7 @@ func TestQueriesThatNoLongerConflictShareACommit(t *testing.T) {
 }
 
 func TestReadersOfKeysDoNotDelayUpdatesOfChildren(t *testing.T) {
+	tier.Long(t)
 	signUpBesideUpdates(t, func(tx *cluster.Tx) { tx.Keys(tree.Path{"users"}) })
 	for _, text := range []string{"users[] $count", "users[] $key"} {
 		query := parseQuery(t, text)

@@ -63,6 +63,7 @@ func TestWideTransactionsDoNotTieAQuickItemToASlowOne(t *testing.T) {
 }
 
 func TestCallersWithOverlappingKeysGetEqualShares(t *testing.T) {
+	tier.Long(t)
 	for _, keys := range [][]string{{"ab", "ab", "ab", "ab", "bc", "ca"}, {"a", "a", "a", "a", "a", "ba"}} {
 		for _, takes := range [][2]time.Duration{{0, 0}, {0, 3 * ms}, {3 * ms, 3 * ms}} {
 			inRegion(t, func(t *testing.T, _ *clustertest.Cluster, nodes []*cluster.Node) {

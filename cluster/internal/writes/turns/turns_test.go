@@ -100,6 +100,7 @@ func TestEveryNodeGetsItsShareOfAHotKey(t *testing.T) {
 }
 
 func TestNoShapeOfTransactionStarvesOnAMirror(t *testing.T) {
+	tier.Long(t)
 	other := tree.Path{"counters", "other"}
 	after := func(read func(*cluster.Tx), then ...tree.Path) func(*cluster.Tx) error {
 		return func(tx *cluster.Tx) error { read(tx); return add(then...)(tx) }

@@ -34,6 +34,9 @@ func list(s *scheduler) string {
 }
 
 func TestEveryOrderIsServedAlthoughAnInstanceDies(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes too long for -short")
+	}
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		began, schedulers := time.Now().Truncate(time.Second), start(t, c)
 		c.Advance(30 * time.Second)
@@ -85,6 +88,9 @@ func TestReportsArePurgedAtNightInBerlin(t *testing.T) {
 }
 
 func TestWorkResumesAfterAnOutage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes too long for -short")
+	}
 	clustertest.Run(t, 2, func(t *testing.T, c *clustertest.Cluster) {
 		s := start(t, c)[0]
 		c.Advance(10 * time.Second)

@@ -56,6 +56,9 @@ func TestSessionIsKnownOnAllInstancesAndOutlivesItsOwn(t *testing.T) {
 }
 
 func TestSessionEndsWhenItIsNotUsed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes too long for -short")
+	}
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		anna := &browser{t: t}
 		anna.send(c, "a", "POST", "/login?user=anna")

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/certs"
 )
 
 func TestCertsWarnsOfARetiredCA(t *testing.T) {
+	tier.Long(t)
 	t.Run("plain", func(t *testing.T) { certsWarnsOfARetiredCA(t, "") })
 	t.Run("byte order marks", func(t *testing.T) { certsWarnsOfARetiredCA(t, "\uFEFF") })
 }

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestThePastIsReadListedAndCompacted(t *testing.T) {
@@ -190,6 +191,7 @@ func TestRevertExplainsAConcurrentChange(t *testing.T) {
 }
 
 func TestDryRunThatTimesOutSaysSo(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	stalled := clitest.Script(t, func(_ http.ResponseWriter, r *http.Request) { clitest.Hang(r) }).URL
 	got := clitest.Run(t.Context(), "", "revert", "x", "--rev", "1", "--dry-run", "--timeout", "10ms", "--addr", stalled)

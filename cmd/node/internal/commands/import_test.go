@@ -8,6 +8,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -57,6 +58,7 @@ func TestImportOfAnEnvFileLeavesTheSubtreeAlone(t *testing.T) {
 }
 
 func TestImportAndItsDryRunRejectTheSameSizes(t *testing.T) {
+	tier.Long(t)
 	t.Setenv("GSTATE_ADDR", clitest.OpenNode(t).URL)
 	array := func(n int, text string) string {
 		return "[" + strings.Repeat(`"`+text+`",`, n) + "0]"

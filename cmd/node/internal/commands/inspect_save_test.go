@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/wal"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -75,6 +76,7 @@ func damageFiles(t *testing.T, pattern, text string) {
 }
 
 func TestInspectSavesTheReadablePartOfADamagedDataDir(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	target := clitest.OpenNode(t)
 	for storage, cases := range map[*cluster.Storage][]struct {
@@ -116,6 +118,7 @@ func TestInspectSavesTheReadablePartOfADamagedDataDir(t *testing.T) {
 }
 
 func TestInspectWarnsThatTheEndOfAWALMayBeLost(t *testing.T) {
+	tier.Long(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("the WAL does not run on Windows")
 	}

@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/internal/ctxutil"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -59,6 +60,7 @@ func TestInspectShowsDataDirAndCorruption(t *testing.T) {
 }
 
 func TestInspectOnlyWarnsOfDamagedHistory(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	var dir string
 	node := clitest.OpenNode(t, func(cfg *cluster.Config) { dir, cfg.SnapshotEntries = cfg.Dir, 1 })

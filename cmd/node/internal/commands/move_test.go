@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/internal/owned"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -89,6 +90,7 @@ func TestMoveAndCopyKeepEveryKindOfValue(t *testing.T) {
 }
 
 func TestMoveAndCopyRefuseMoreThanAValue(t *testing.T) {
+	tier.Long(t)
 	m := mover{clitest.OpenNode(t), t}
 	item, other := dotted("a.b"), dotted("other")
 	for says, op := range map[string]cluster.Op{
@@ -146,6 +148,7 @@ func TestMoveBreaksNoLinkAndLeavesNoQuotaBehind(t *testing.T) {
 }
 
 func TestMoveIsLimitedToOneWrite(t *testing.T) {
+	tier.Long(t)
 	m := mover{clitest.OpenNode(t), t}
 	mebibyte := make([]byte, 1<<20)
 	for _, path := range []string{"a.b.c", "a.b.d", "a.e"} {

@@ -9,10 +9,12 @@ import (
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 func TestRawFileIsReadBackUnchanged(t *testing.T) {
+	tier.Long(t)
 	t.Setenv("GSTATE_ADDR", clitest.OpenNode(t).URL)
 	var everyByte []byte
 	for b := range 256 {
@@ -52,6 +54,7 @@ func TestRawFileIsReadBackUnchanged(t *testing.T) {
 }
 
 func TestRawFileMayHaveTheSizeOfAnyValue(t *testing.T) {
+	tier.Long(t)
 	t.Setenv("GSTATE_ADDR", clitest.OpenNode(t).URL)
 	for _, unit := range []string{"<", "\x01", "\xff"} { // JSON can escape the first two
 		content := strings.Repeat(unit, tree.MaxValueBytes)

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -117,6 +118,7 @@ func TestExportLeavesOutLiveRecipes(t *testing.T) {
 }
 
 func TestImportKeepsLiveRecipesAndSequences(t *testing.T) {
+	tier.Long(t)
 	for _, flags := range [][]string{nil, {"--prefix", "app"}} {
 		t.Run(fmt.Sprint(flags), func(t *testing.T) {
 			n := openAppNode(t)
@@ -190,6 +192,7 @@ func TestPresenceFlagDoesNotHideARecord(t *testing.T) {
 }
 
 func TestImportUnderAPrefixNoticesConcurrentRecipes(t *testing.T) {
+	tier.Long(t)
 	n, first := openAppNode(t), true
 	n.onTransaction(func() {
 		if first {

@@ -46,6 +46,7 @@ type modelRun struct {
 func keysOf(text string) tree.Path { return strings.Split(text, ".") }
 
 func TestToolsLoseNoDataAndNoTaskAmongNestedRecipes(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(tier.Pick(3, 100)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &modelRun{

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // openTerminal returns both sides of a new pseudo-terminal. It skips the test on a system that has none.
@@ -81,6 +82,7 @@ func TestWatchOnATerminalEndsWithItsCount(t *testing.T) {
 }
 
 func TestWatchLineModeOnATerminal(t *testing.T) {
+	tier.Long(t)
 	const line = "revision 3: {\"b\":1}\r\n"
 	for name, test := range map[string]struct{ term, flag, want string }{
 		"with --plain":            {"xterm", "--plain", line},

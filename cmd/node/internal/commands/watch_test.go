@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -90,6 +91,7 @@ func TestWatchPrintsReasonsAndChanges(t *testing.T) {
 
 // TestWatchResumesFromRevision tests --since against a real node.
 func TestWatchResumesFromRevision(t *testing.T) {
+	tier.Long(t)
 	node := clitest.OpenNode(t)
 	for i := range 4 {
 		if _, err := node.Set(clitest.Context(t), tree.Path{"n"}, i); err != nil {

@@ -12,9 +12,11 @@ import (
 
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestDemoPassesWithRealProcesses(t *testing.T) {
+	tier.Long(t)
 	clitest.RealTime(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "demo")
@@ -95,6 +97,7 @@ func checkGone(t *testing.T, streams []io.Reader, inOrder bool) {
 }
 
 func TestKilledDemoLeavesNoProcessBehind(t *testing.T) {
+	tier.Long(t)
 	demo, streams := startDemo(t, t.TempDir())
 	demo.Command.Process.Kill()
 	checkGone(t, streams, false)

@@ -9,9 +9,11 @@ import (
 
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestInterruptedDemoLeavesNothingBehind(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	demo, streams := startDemo(t, dir)
 	demo.Command.Process.Signal(os.Interrupt)

@@ -9,9 +9,11 @@ import (
 
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestProcessStopAndKill(t *testing.T) {
+	tier.Long(t)
 	t.Setenv("NODE_TEST_AS_PROGRAM", "1")
 	killed := -1
 	if runtime.GOOS == "windows" { // which has no signals

@@ -10,10 +10,12 @@ import (
 
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // The nodes that the web UI restarts would inherit an ignored signal.
 func TestKeptDemoSurvivesSIGPIPEWithoutIgnoringIt(t *testing.T) {
+	tier.Long(t)
 	demo := clitest.Start(t, "demo", "--for", "3s", "--keep", "--data", t.TempDir())
 	url := demo.Await(t, `(http://\S+) in a browser`)[0]
 	demo.Command.Process.Signal(syscall.SIGPIPE)

@@ -8,11 +8,13 @@ import (
 
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // TestCommandOfAKilledHolderEndsWithIt sends SIGKILL to lock. The next waiter acquires the lock
 // when the lease expires.
 func TestCommandOfAKilledHolderEndsWithIt(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	node, pipe := openLockNode(t), makePipe(t)
 	holding := clitest.Start(t, "lock", lockText, "--ttl", "3s", "--addr", node.url, "--",

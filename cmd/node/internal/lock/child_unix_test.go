@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/lock"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // makePipe creates a FIFO. Its reader gets EOF only when the command and all its descendants have
@@ -75,6 +76,7 @@ func awaitEnd(t *testing.T, lives *bufio.Reader) {
 // TestCommandIsGoneBeforeAnotherCanHaveTheLock partitions a holder whose command ignores SIGTERM.
 // The command and its child hold a pipe open. At EOF, the queue entry must still exist.
 func TestCommandIsGoneBeforeAnotherCanHaveTheLock(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	node, pipe := openLockNode(t), makePipe(t)
 	var cut atomic.Bool
@@ -116,6 +118,7 @@ func signalled(t *testing.T, url, script string) (*clitest.Process, *bufio.Reade
 // Most scripts poll instead of reading: a shell that gets a signal just before a read defers the
 // trap until the read returns.
 func TestSignalsReachTheCommand(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, test := range []struct {
 		name   string
@@ -219,6 +222,7 @@ func TestWhatTheCommandLeavesBehindEndsWithIt(t *testing.T) {
 
 // The command leaves behind a process that ignores SIGTERM.
 func TestWhatTheCommandLeavesBehindIsKilledInTheEnd(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	node := openLockNode(t)
 	holding, lives := signalled(t, node.url, `(trap '' TERM; echo running >&3; exec sleep 1000) & read x; exit 3`)
@@ -232,6 +236,7 @@ func TestWhatTheCommandLeavesBehindIsKilledInTheEnd(t *testing.T) {
 
 // TestPausedHolderEndsItsCommand suspends a holder until another process has acquired the lock.
 func TestPausedHolderEndsItsCommand(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	node, pipe := openLockNode(t), makePipe(t)
 	holding := clitest.Start(t, "lock", lockText, "--ttl", "3s", "--addr", node.url, "--",

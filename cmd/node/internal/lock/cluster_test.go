@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // threeMembers starts three nodes as processes. It returns them and their URLs by ID, and the
@@ -34,6 +35,7 @@ func threeMembers(t *testing.T) (members map[string]*clitest.Process, urls map[s
 
 // TestLockOutlivesTheLeader kills the leader while a holder and a waiter are connected to it.
 func TestLockOutlivesTheLeader(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	members, urls, leader := threeMembers(t)
 	addresses := urls[leader]

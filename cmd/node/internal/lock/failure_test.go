@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/lock"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // isInsert and the two functions below classify the writes of lock.
@@ -96,6 +97,7 @@ func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
 
 // The removal is retried on another node, which finds the entry already gone.
 func TestSlowReleaseIsNotALostLock(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	node := openLockNode(t)
 	first := node.front(t, func(w http.ResponseWriter, r *http.Request) {
@@ -110,6 +112,7 @@ func TestSlowReleaseIsNotALostLock(t *testing.T) {
 }
 
 func TestInsertThatNobodyAnswersLeavesNothing(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	node := openLockNode(t)
 	server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
@@ -162,6 +165,7 @@ func TestInterruptedWaitingLeavesNothing(t *testing.T) {
 }
 
 func TestWaiterRejoinsAfterLosingItsEntry(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	node := openLockNode(t)
 	held := node.mutex(t)
@@ -212,6 +216,7 @@ func TestReleaseDetectsRemovedEntry(t *testing.T) {
 }
 
 func TestHolderFailsOver(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	node := openLockNode(t)
 	first := node.front(t, node.handler.ServeHTTP)
@@ -240,6 +245,7 @@ func TestHolderFailsOver(t *testing.T) {
 
 // A lock makes many calls, and must not wait for an unresponsive node in each.
 func TestLockTriesUnresponsiveNodeOnce(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	node := openLockNode(t)
 	held := node.mutex(t)

@@ -15,10 +15,12 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/lock"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 func TestLockEndsWithTheStatusOfItsCommand(t *testing.T) {
+	tier.Long(t)
 	node := openLockNode(t)
 	script := filepath.Join(t.TempDir(), "script")
 	if err := os.WriteFile(script, []byte("#!/no/such/shell\n"), 0o700); err != nil {
@@ -100,6 +102,7 @@ func TestCommandWritesUnderItsLock(t *testing.T) {
 }
 
 func TestLockExcludesMutexesAndOtherLocks(t *testing.T) {
+	tier.Long(t)
 	node := openLockNode(t)
 	file := filepath.Join(t.TempDir(), "counter")
 	if err := os.WriteFile(file, []byte("0"), 0o600); err != nil {

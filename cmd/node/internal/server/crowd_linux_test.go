@@ -15,6 +15,7 @@ import (
 
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // limitedNode is a process of gstate run that may open 1,024 files.
@@ -72,6 +73,7 @@ func (n limitedNode) call(request, body string, want int) io.Reader {
 }
 
 func TestBurstOfWritersBesideWatchesIsServed(t *testing.T) {
+	tier.Long(t)
 	n := startLimitedNode(t)
 	for range 760 {
 		n.call("GET /v1/watch?path=unchanged", "", 200)
@@ -89,6 +91,7 @@ func TestBurstOfWritersBesideWatchesIsServed(t *testing.T) {
 }
 
 func TestWaitingRequestsLeaveDescriptorsForOthers(t *testing.T) {
+	tier.Long(t)
 	for name, waiting := range map[string]struct{ request, body string }{
 		"task":     {"POST /v1/queue/take", `{"path":"empty","wait":"1m"}`},
 		"lock":     {"POST /v1/lock/acquire", `{"path":"held","ttl":"10m","wait":"1m"}`},

@@ -14,10 +14,12 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 func TestSurplusWatchesLeaveDescriptorsForProbesWritesAndPeers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()

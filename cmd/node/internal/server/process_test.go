@@ -60,6 +60,7 @@ func TestMemberEndsWithItsInputWhenAskedTo(t *testing.T) {
 }
 
 func TestMemberThatCannotStartGivesAHint(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -94,6 +95,7 @@ func TestMemberThatCannotStartGivesAHint(t *testing.T) {
 }
 
 func TestSoleNodeWithAJoinTokenNeedsInit(t *testing.T) {
+	tier.Long(t)
 	clitest.RealTime(t)
 	t.Parallel()
 	args := append(clitest.SingleNode(t, t.TempDir()), "--join-token", "secret")

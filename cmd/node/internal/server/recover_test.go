@@ -13,9 +13,11 @@ import (
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/internal/serve/nodeflags"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestRecoverReportsWhatItWouldDoAndDoesIt(t *testing.T) {
+	tier.Long(t)
 	clitest.RealTime(t)
 	for _, storage := range []string{"bolt", "wal"} {
 		t.Run(storage, func(t *testing.T) { recoverFrom(t, storage) })

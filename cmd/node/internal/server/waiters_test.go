@@ -21,6 +21,7 @@ import (
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/internal/errtext"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -128,6 +129,7 @@ func received(conns []net.Conn, text string) (served, refused int) {
 const waiting = 3072
 
 func TestCrowdOfWaitersLeavesConnectionsToEndTheirWait(t *testing.T) {
+	tier.Long(t)
 	for name, test := range map[string]struct {
 		flags string
 		// wait is the request of each waiter, and end the write that serves one or all of them with "released".
@@ -187,6 +189,7 @@ func defaultLimits(t *testing.T, flags string) *runConfig {
 }
 
 func TestCrowdOfLockWaitersLeavesConnectionsForTheHolder(t *testing.T) {
+	tier.Long(t)
 	withAPI(t, "", func(t *testing.T, p virtualPort, refresh string) {
 		locks := []string{"held"} // one long queue would make the test slow
 		for i := range 100 {
@@ -206,6 +209,7 @@ func TestCrowdOfLockWaitersLeavesConnectionsForTheHolder(t *testing.T) {
 }
 
 func TestCrowdOfFeedsLeavesConnectionsToEndTheirWait(t *testing.T) {
+	tier.Long(t)
 	config := defaultLimits(t, "")
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		p := serveVirtually(t, config, couch.Handler(c.Node("a"), couch.Config{Authorize: policy.Everyone, MaxFeeds: crowd}))

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/faults/disk"
 )
 
@@ -180,6 +181,7 @@ func TestFreezeAfterThaw(t *testing.T) {
 }
 
 func TestContentSurvivesManyPowerCuts(t *testing.T) {
+	tier.Long(t)
 	p := newPlace(t)
 	for i := range 20 {
 		must(t, p.write(fmt.Sprint("flushed", i), true))

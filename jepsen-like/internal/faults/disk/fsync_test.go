@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/faults/disk"
 )
 
@@ -86,6 +87,7 @@ func canHinder(t *testing.T) bool {
 }
 
 func TestHinderFailsDelaysAndCountsFlushes(t *testing.T) {
+	tier.Long(t)
 	if !canHinder(t) {
 		return
 	}

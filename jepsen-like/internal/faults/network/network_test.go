@@ -143,6 +143,7 @@ func TestNodesReachEachOther(t *testing.T) {
 }
 
 func TestCutIsSilentAndOneWay(t *testing.T) {
+	tier.Long(t)
 	eachMode(t, func(t *testing.T, n Network) {
 		c := connect(t, n, "a", "b")
 		link(t, n, "a", "b", nemesis.Link{Cut: true})
@@ -159,6 +160,7 @@ func TestCutIsSilentAndOneWay(t *testing.T) {
 }
 
 func TestCutHoldsBackClose(t *testing.T) {
+	tier.Long(t)
 	eachMode(t, func(t *testing.T, n Network) {
 		c := connect(t, n, "a", "b")
 		link(t, n, "a", "b", nemesis.Link{Cut: true})
@@ -247,6 +249,7 @@ func accept(t *testing.T, listener *net.TCPListener) net.Conn {
 }
 
 func TestLargeTransferIsIntact(t *testing.T) {
+	tier.Long(t)
 	for name, bad := range map[string]nemesis.Link{
 		"sound":      {},
 		"narrow":     {BytesPerSecond: 8 << 20},

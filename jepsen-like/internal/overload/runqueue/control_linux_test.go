@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // await waits for a condition that depends on real threads, which have no virtual time.
@@ -20,6 +22,7 @@ func await(t *testing.T, what string, holds func() bool) {
 }
 
 func TestProcessFollowsItsControl(t *testing.T) {
+	tier.Long(t)
 	defer runtime.SetDefaultGOMAXPROCS()
 	control := ControlOf(t.TempDir(), "a")
 	ctx, stop := context.WithCancel(t.Context())

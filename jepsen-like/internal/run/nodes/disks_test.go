@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/faults/disk"
 	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 	"example.com/gstate/jepsen-like/internal/run/nodes"
@@ -59,6 +60,7 @@ func TestPowerCutLosesUnsyncedData(t *testing.T) {
 }
 
 func TestDiskFailureAllowsExit(t *testing.T) {
+	tier.Long(t)
 	for _, test := range []struct {
 		name     string
 		behavior nemesis.Disk

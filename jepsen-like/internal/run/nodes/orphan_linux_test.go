@@ -9,11 +9,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // Nothing may remain: not the disk, the network, or the node, which cannot be killed while its disk
 // hangs.
 func TestNothingOutlivesKilledHarness(t *testing.T) {
+	tier.Long(t)
 	// Adopt the harness's orphans.
 	must(t, unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
 	defer func() { must(t, unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)) }()

@@ -273,6 +273,7 @@ func TestChartCoversWholeRun(t *testing.T) {
 }
 
 func TestChartSamplesLongRunExceptNearFindings(t *testing.T) {
+	tier.Long(t)
 	operations := make([]operation, 2*maxPoints)
 	for i := range operations {
 		at := time.Duration(i) * time.Millisecond

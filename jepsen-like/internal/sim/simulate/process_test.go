@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/sim/swarm"
 )
 
@@ -68,6 +69,7 @@ func TestMissingResultIsHarnessError(t *testing.T) {
 }
 
 func TestRunTimesOut(t *testing.T) {
+	tier.Long(t)
 	p := program(t, "hang")
 	p.Limit = time.Second
 	got, err := p.Run(t.Context(), swarm.Run{Seed: 7})
