@@ -89,7 +89,7 @@ func (d *Draft) checkQuotas(operations []protocol.Operation, added []scope, befo
 	}
 	switch {
 	case over != nil:
-		return over.Answer(operations, first, otherwise), true
+		return protocol.QuotaAnswer(over, operations, first, otherwise), true
 	case err != nil:
 		return protocol.Answer{Code: protocol.CodeOf(err), At: uint32(first + len(operations)), Else: otherwise, Results: limitValue(err)}, true
 	}

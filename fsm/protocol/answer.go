@@ -210,6 +210,7 @@ func DecodeAnswers(data []byte) ([]Answer, error) {
 	return answers, nil
 }
 
+// DecodeAnswer reads what [AppendAnswer] has written.
 func DecodeAnswer(d *Decoder) Answer {
 	return Answer{
 		Code:     Code(d.byte()),

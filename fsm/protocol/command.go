@@ -213,6 +213,7 @@ const (
 	FromDecoder provenance = true
 )
 
+// ValidateFrom is like [Command.Validate]. With [FromDecoder], it omits the checks that the decoder has made.
 func (c *Command) ValidateFrom(from provenance) error {
 	switch c.Kind {
 	case KindOpenSession, KindResolve:
@@ -268,6 +269,7 @@ func (t *Transaction) validate(from provenance) error {
 	return ValidateOperations("else operation", t.Else, from)
 }
 
+// ValidateOperations checks a list of operations. An error names an operation by what and its position.
 func ValidateOperations(what string, operations []Operation, from provenance) error {
 	if len(operations) > 0 && operations[0].OfWritten() {
 		return fmt.Errorf("%s 1: %w: %v needs a path: an empty path refers to the previous operation's item, but this is the first operation", what, tree.ErrInvalid, operations[0].Kind)

@@ -242,6 +242,7 @@ func (t Transaction) Level() Level {
 	return needed
 }
 
+// LevelOf returns the feature level that the operations need.
 func LevelOf(operations []Operation) Level {
 	needed := Level(0)
 	for _, operation := range operations {

@@ -51,14 +51,14 @@ func (e *QuotaError) memoryAdvice() string {
 }
 
 // Rejection returns the result for a command that the leader rejects with e instead of proposing it.
-func (e *QuotaError) Rejection() Answer { return e.Answer(nil, 0, false) }
+func (e *QuotaError) Rejection() Answer { return QuotaAnswer(e, nil, 0, false) }
 
 // Unwrap returns [ErrQuota].
 func (e *QuotaError) Unwrap() error { return ErrQuota }
 
-// Answer returns the result of the rejected command. It identifies the operation
+// QuotaAnswer returns the result of a command that e has rejected. It identifies the operation
 // only if there is exactly one.
-func (e *QuotaError) Answer(operations []Operation, first int, otherwise bool) Answer {
+func QuotaAnswer(e *QuotaError, operations []Operation, first int, otherwise bool) Answer {
 	rejected := Answer{Code: CodeQuota, Else: otherwise, Results: []tree.Value{e.value()}}
 	if len(operations) == 1 {
 		rejected.At = uint32(first + 1)

@@ -45,7 +45,7 @@ func TestCheckAllowsAdditionsAndReportsRemovals(t *testing.T) {
 func TestReleasedJSONFieldsRemain(t *testing.T) {
 	var current []string
 	for owner, dirs := range map[string][]string{
-		"cluster/web": {"cluster/web"}, "cluster/couch": {"cluster/couch"},
+		"cluster/web": {"cluster/web", "cluster/internal/httpapi/openapi"}, "cluster/couch": {"cluster/couch"},
 		"cmd/node": {"cmd/node", "cluster/web/api"}, // the CLI prints the API's objects
 	} {
 		for _, dir := range dirs {
