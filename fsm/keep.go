@@ -13,6 +13,16 @@ import (
 // queueKind is the [Declaration].Kind of a queue.
 const queueKind = "queue"
 
+// isQueuePart reports whether the child of a queue with the given key holds the queue's own records. Any other child is
+// ordinary data or another recipe. The list decides how commands are applied, so a change needs a new feature level.
+func isQueuePart(key string) bool {
+	switch key {
+	case "tasks", "taken", "delayed", "sequence-tasks", "sequence-taken", "dead", "unique", "times", "queue-workers":
+		return true
+	}
+	return false
+}
+
 // FollowRecipes lets a view predict which recipes an operation keeps, from the declarations of s.
 //
 // It is exported for gstate's own packages.
@@ -172,7 +182,7 @@ func (s *omissionSearch) checkChildren(recipe tree.Item, value tree.Value, merge
 // item is depth keys below a queue. A task is what checkRecords takes for one.
 func (s *omissionSearch) checkAdded(item tree.Item, value tree.Value, depth int) error {
 	for key, member := range value.Members() {
-		if member.Kind() != tree.Object || member.Len() == 0 {
+		if member.Kind() != tree.Object || member.Len() == 0 || depth == 0 && !isQueuePart(key) {
 			continue
 		}
 		err := s.cost.spend(protocol.LookupCost)
@@ -195,8 +205,8 @@ func (s *omissionSearch) checkAdded(item tree.Item, value tree.Value, depth int)
 func (s *omissionSearch) checkTasks(queue tree.Item, value tree.Value, merged bool) error {
 	if merged {
 		for key, member := range value.Members() {
-			if member.Kind() == tree.Object {
-				continue // it is merged too
+			if member.Kind() == tree.Object || !isQueuePart(key) { // an object is merged too
+				continue
 			}
 			child, _ := queue.Child(key)
 			err := s.checkRecords(child, member)
@@ -207,6 +217,9 @@ func (s *omissionSearch) checkTasks(queue tree.Item, value tree.Value, merged bo
 		return nil
 	}
 	for key, child := range queue.Children() {
+		if !isQueuePart(key) {
+			continue
+		}
 		member, _ := value.Get(key)
 		err := s.checkRecords(child, member)
 		if err != nil {
@@ -216,8 +229,8 @@ func (s *omissionSearch) checkTasks(queue tree.Item, value tree.Value, merged bo
 	return nil
 }
 
-// checkRecords returns ErrRecipeInUse if value omits a descendant of item that has children. The state machine does not know
-// the keys of a queue, so it takes all of those for tasks. A pause and flat data beside the tasks do not count.
+// checkRecords returns ErrRecipeInUse if value omits a descendant of item that has children. item is at or below
+// a part of a queue. The state machine does not know the layout of a part, so it takes all such descendants for tasks.
 func (s *omissionSearch) checkRecords(item tree.Item, value tree.Value) error {
 	err := s.cost.spend(protocol.LookupCost)
 	if err != nil || item.Count() == item.Len() {

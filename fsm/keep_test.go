@@ -17,7 +17,8 @@ const (
 	storedRecord = `{"ids":7,"mail":` + storedQueue + `,"name":"old","parts":{"a":{"ids":3,"n":1}}}`
 )
 
-// withRecipes returns a driver whose item r is storedRecord, with sequences and a queue. The item s has recipes without tasks.
+// withRecipes returns a driver whose item r is storedRecord, with sequences and a queue. The item s has recipes without tasks,
+// and n has a queue inside another.
 func withRecipes(t *testing.T, level protocol.Level) *driver {
 	declare := func(path, kind string, class Class) protocol.Operation {
 		return protocol.Declare{Path: parsePath(t, path), Kind: kind, Class: class}.Operation()
@@ -25,7 +26,8 @@ func withRecipes(t *testing.T, level protocol.Level) *driver {
 	d := newDriver(t, level)
 	d.must(declare("r.ids", "ids", protocol.ClassSequence), declare("r.parts.a.ids", "ids", protocol.ClassSequence), declare("r.mail", "queue", protocol.ClassProgress),
 		declare("s.idle", "queue", protocol.ClassProgress), declare("s.daily", "schedule", protocol.ClassProgress), declare("s.ids", "ids", protocol.ClassSequence),
-		set(t, "r", storedRecord), set(t, "s", `{"idle":{"paused":1,"note":{"a":1}},"daily":{"status":{"last":{"n":1}}},"ids":null}`))
+		set(t, "r", storedRecord), set(t, "s", `{"idle":{"paused":1,"note":{"a":1},"config":{"retry":{"max":3}}},"daily":{"status":{"last":{"n":1}}},"ids":null}`))
+	d.must(declare("n.mail", "queue", protocol.ClassProgress), declare("n.mail.urgent", "queue", protocol.ClassProgress), set(t, "n.mail.urgent", storedQueue))
 	return d
 }
 
@@ -51,6 +53,10 @@ func TestValueDoesNotOverwriteASequenceOrTasks(t *testing.T) {
 		"a further task, merged":    {protocol.OpSet, "r", `{"mail":{"delayed":{"5":{"tasks":{"j":{"value":1}}}}}}`, protocol.CodeRecipeInUse},
 		"a task at the queue":       {protocol.OpSet, "r.mail", `{"tasks":{"j":{"value":1}}}`, protocol.CodeOK},
 		"flat data beside tasks":    {protocol.OpSet, "r", `{"mail":{"note":{"a":1}}}`, protocol.CodeOK},
+		"nested data beside tasks":  {protocol.OpSet, "r", `{"mail":{"config":{"retry":{"max":3}}}}`, protocol.CodeOK},
+		"null for nested data":      {protocol.OpSet, "s", `{"idle":{"config":null}}`, protocol.CodeOK},
+		"without a nested queue":    {protocol.OpPut, "n", `{"mail":{}}`, protocol.CodeRecipeInUse},
+		"a task of a nested queue":  {protocol.OpSet, "n", `{"mail":{"urgent":{"tasks":{"j":{"value":1}}}}}`, protocol.CodeRecipeInUse},
 		"an array for the tasks":    {protocol.OpSet, "r", `{"mail":{"tasks":[]}}`, protocol.CodeRecipeInUse},
 		"a merge into the tasks":    {protocol.OpSet, "r", `{"mail":{"tasks":{}}}`, protocol.CodeOK},
 		"lowered at its own path":   {protocol.OpPut, "r.ids", `1`, protocol.CodeOK},
