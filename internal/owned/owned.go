@@ -1,5 +1,6 @@
 // Package owned says which items at a declared path belong to the recipe. Everything else there is ordinary data or
-// another recipe. Recipes, reverts, exports and imports share this one table, and the state machine does not need it.
+// another recipe. Recipes, reverts, exports and imports share this one table. The state machine has only its own list
+// of the parts of a queue.
 package owned
 
 import (
