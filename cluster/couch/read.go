@@ -130,11 +130,13 @@ func (h *handler) bulkGet(c *call) error {
 		return err
 	}
 	var records []update
+	replicates := c.flag("revs")
 	for _, wanted := range body.Docs {
-		if c.db.checkID(wanted.ID) == nil {
+		if replicates && c.db.checkID(wanted.ID) == nil {
 			records = append(records, c.db.record(wanted.ID))
 		}
 	}
+	c.db.allOrNothing = true // one missing record fails the request
 	for _, made := range h.write(c.ctx, c.db, records) {
 		if made.err != nil {
 			return made.err

@@ -1,6 +1,7 @@
 package couch_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -65,4 +66,32 @@ func TestReplicatorGetsADocumentOnlyWithACopyOfItsHistory(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestBulkGetWithoutRevisionsWritesNothing(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		applyOps(t, c.Node("a"), cluster.Put(tree.Path{"db", "x"}, map[string]any{"_rev": "1-a", "v": 1}))
+		leaveRoom(t, c.Node("a"), 0)
+		serve(t, c, couch.Config{Authorize: readOnly}).play(`POST a/db/_bulk_get {"docs":[{"id":"x"}]}
+			200 ...`)
+	})
+}
+
+func TestBulkGetAtAQuotaTriesOneWrite(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node := c.Node("a")
+		var wanted []string
+		for i := range 100 {
+			id := fmt.Sprint("d", i)
+			applyOps(t, node, cluster.Put(tree.Path{"db", id}, map[string]any{"_rev": "1-a", "v": i}))
+			wanted = append(wanted, `{"id":"`+id+`"}`)
+		}
+		leaveRoom(t, node, 0)
+		before := node.Status().AppliedIndex
+		got := serve(t, c, couch.Config{Authorize: readOnly}).call(`POST a/db/_bulk_get?revs=true {"docs":[` + strings.Join(wanted, ",") + `]}`)
+		entries := node.Status().AppliedIndex - before
+		if !strings.HasPrefix(got, "507") || entries > 3 {
+			t.Errorf("got %.60s after %d log entries", got, entries)
+		}
+	})
 }
