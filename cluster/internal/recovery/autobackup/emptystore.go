@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -96,11 +97,21 @@ func (r *FirstRestore) confirmEmpty(ctx context.Context) error {
 // empty at a first start. Any other store was named for the backups in it, so its location is probably wrong.
 func (r *FirstRestore) checkOwnStore() error {
 	location := r.RestoreFrom.Locate("")
-	if r.To != nil && r.To.Locate("") == location {
+	if r.To != nil && sameLocation(r.To.Locate(""), location) {
 		return nil
 	}
 	return fmt.Errorf("%s is empty, which counts as a first start only if --backup-to (Backups.To) names it too; check the location",
 		cmp.Or(location, "the store"))
+}
+
+// sameLocation reports whether two locations of stores are equal, or are paths of the same directory.
+func sameLocation(a, b string) bool {
+	if a == b {
+		return true
+	}
+	first, firstErr := os.Stat(a)
+	second, secondErr := os.Stat(b)
+	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
 }
 
 // otherMembers returns the voters and non-voters except this one.

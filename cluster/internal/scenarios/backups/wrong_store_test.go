@@ -3,6 +3,7 @@ package backups
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -46,6 +47,9 @@ func TestSingleMemberStartsEmptyOnlyFromItsOwnStore(t *testing.T) {
 			t.Errorf("without a store for backups: %v", err)
 		}
 		check(t, notReady(&backup.Archive{Store: dir + "/"}))
+		link := filepath.Join(t.TempDir(), "link")
+		check(t, os.Symlink(string(dir), link))
+		check(t, notReady(&backup.Archive{Store: backup.Dir(link)}))
 	})
 }
 
