@@ -159,7 +159,7 @@ func selectExperiments(names string) (chosen []experiment, err error) {
 	for _, e := range all {
 		known = append(known, e.name)
 	}
-	for _, name := range strings.Split(names, ",") {
+	for name := range strings.SplitSeq(names, ",") {
 		at := slices.Index(known, name)
 		if at < 0 {
 			return nil, fmt.Errorf("unknown experiment %q, want one of %s", name, strings.Join(known, ", "))
