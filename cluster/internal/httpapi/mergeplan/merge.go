@@ -52,17 +52,17 @@ func (p *Plan) visit(path tree.Path, item tree.Item, patch tree.Value) (rest tre
 	switch {
 	case !item.Exists():
 		p.guard(cluster.Missing(path))
-		return Apply(tree.NullValue(), patch), true
+		return applyPatch(tree.NullValue(), patch), true
 	case item.IsLeaf():
 		p.guard(cluster.ItemUnmodified(path, p.Revision))
-		return Apply(tree.NullValue(), patch), true
+		return applyPatch(tree.NullValue(), patch), true
 	case item.Kind() == tree.Array:
 		p.guard(cluster.ItemUnmodified(path, p.Revision))
-		p.Operations = append(p.Operations, cluster.Replace(path, Apply(tree.NullValue(), patch)))
+		p.Operations = append(p.Operations, cluster.Replace(path, applyPatch(tree.NullValue(), patch)))
 		return tree.Value{}, false
 	case len(path) > 0 && mayBecomeArray(item, patch):
 		p.guard(cluster.Unmodified(path, p.Revision))
-		p.Operations = append(p.Operations, cluster.Replace(path, Apply(item.Value(), patch)))
+		p.Operations = append(p.Operations, cluster.Replace(path, applyPatch(item.Value(), patch)))
 		return tree.Value{}, false
 	}
 	p.guardObject(path, item, patch)
@@ -145,8 +145,8 @@ func (p *Plan) guard(conditions ...cluster.Condition) {
 	}
 }
 
-// Apply returns the result of patch on target, as defined in RFC 7396, section 2.
-func Apply(target, patch tree.Value) tree.Value {
+// applyPatch returns the result of patch on target, as defined in RFC 7396, section 2.
+func applyPatch(target, patch tree.Value) tree.Value {
 	if patch.Kind() != tree.Object {
 		return patch
 	}
@@ -158,7 +158,7 @@ func Apply(target, patch tree.Value) tree.Value {
 		if value.Kind() == tree.Null {
 			delete(members, key)
 		} else {
-			members[key] = Apply(members[key], value)
+			members[key] = applyPatch(members[key], value)
 		}
 	}
 	return tree.ObjectValue(members)
