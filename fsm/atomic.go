@@ -9,6 +9,9 @@ import (
 	"example.com/gstate/tree"
 )
 
+// Atomic operations compute their result from the item's value at apply time.
+// Concurrent additions to one number are never lost and need no condition or retry.
+
 func errKind(o protocol.Operation, item tree.Item) error {
 	return fmt.Errorf("%w: cannot apply %v with a value of kind %v to an item of kind %v", protocol.ErrWrongKind, o.Kind, o.Value.Kind(), item.Kind())
 }

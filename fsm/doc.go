@@ -49,7 +49,7 @@
 //     stops at a level that its release does not know. Test:
 //     TestCommandAboveTheFeatureLevelIsRejected.
 //   - Fail-stop. A replica stops if it cannot read an entry, does not support the cluster's feature
-//     [Level], diverges from the quorum at a [Checkpoint], or panics while applying. It keeps its
+//     [protocol.Level], diverges from the quorum at a [protocol.Checkpoint], or panics while applying. It keeps its
 //     last good tree and sets [State].Err. It applies nothing further and takes no snapshot. Test:
 //     TestScriptsMatchGoldenOutput.
 //

@@ -154,7 +154,7 @@ func TestMemoryDeltaDoesNotCreditKeptItems(t *testing.T) {
 		before := d.State()
 		d.must(put)
 		predicted, grown := before.MemoryDelta(protocol.Transaction{Operations: []protocol.Operation{put}}).Alone, d.State().Memory()-before.Memory()
-		const rounding = 1 // tree.EstimateMemory rounds bytes/8 down, for the new item in the estimate and for the whole tree in Memory
+		const rounding = 1 // tree.Internals.EstimateMemory rounds bytes/8 down, for the new item in the estimate and for the whole tree in Memory
 		if grown <= 0 || predicted+rounding < grown {
 			t.Errorf("%s: the state has grown by %d bytes, and the estimate is %d", name, grown, predicted)
 		}

@@ -39,7 +39,7 @@ func decodeLifetime(record tree.Item) lifetime {
 	if isPlainKey(read.key) {
 		read.path = slices.Clip(appendKeyPath(make(tree.Path, 0, 4), read.key))
 	} else if encoded, ok := record.Child(fieldPath); ok {
-		read.path, _, _ = tree.Internals.ConsumePath(encoded.Value().Bytes()) // written by tree.AppendPath
+		read.path, _, _ = tree.Internals.ConsumePath(encoded.Value().Bytes()) // written by tree.Internals.AppendPath
 	}
 	return read
 }

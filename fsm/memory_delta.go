@@ -65,7 +65,7 @@ func (s State) branchGrowth(model protocol.MemoryModel, operations []protocol.Op
 }
 
 // lowerCountGrowth returns MemoryDelta.Alone, given that bound for the count with wide records. The state has the lower
-// of that count and the one under NarrowModel (see MemoryModel.items), so a write that fits under NarrowModel still fits.
+// of that count and the one under NarrowModel (see treeMemory), so a write that fits under NarrowModel still fits.
 func (p *growthPass) lowerCountGrowth(operations []protocol.Operation, wide int64) int64 {
 	saved := tree.Internals.NarrowMemory(p.root) - p.root.Memory()
 	lead := saved - p.state.implied.onLeave.Wide

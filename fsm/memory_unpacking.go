@@ -8,6 +8,9 @@ import (
 	"example.com/gstate/tree"
 )
 
+// A small write can end the packing of an array or object (see tree.Item.Memory), and so add more
+// memory than it writes. The functions in this file bound that part of a MemoryDelta.
+
 // unpackingOnce is like unpacking, but charges the operations of a branch no more, together, than packing saves
 // in the outermost item that they can unpack. several reports that the branch has other operations.
 func (p *growthPass) unpackingOnce(o protocol.Operation, several bool) int64 {
@@ -32,7 +35,7 @@ func (p *growthPass) unpackingOnce(o protocol.Operation, several bool) int64 {
 	return charge
 }
 
-// savedIn returns the sum of MemoryModel.packingSaves over item and its descendants.
+// savedIn returns the sum of packingSaves over item and its descendants.
 func (p *growthPass) savedIn(item tree.Item) int64 {
 	return tree.Internals.UnpackedMemory(item) - itemMemory(max(p.release, protocol.NarrowModel), item)
 }

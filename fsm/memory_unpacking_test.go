@@ -50,7 +50,7 @@ func TestAdmissionCoversTheUnpackingOfNestedItems(t *testing.T) {
 		// Net rounds down the 9/8 of each element's bytes, so its error grows with the length of the lists.
 		rounding := int64(8 * w.scale)
 		for round := range 300 {
-			if seed%4 == 2 && round%20 == 0 { // takes the state to both sides of the minimum in MemoryModel.items
+			if seed%4 == 2 && round%20 == 0 { // takes the state to both sides of the minimum in treeMemory
 				deferred := series(w.IntN(3), func(int) protocol.Operation { return write(protocol.OpSet, text(1), "y") })
 				d.must(write(protocol.OpSet, text(1), "x"), onLeave(tree.Path{"x"}, deferred...))
 			}

@@ -80,7 +80,7 @@ func writtenScopes(operations []protocol.Operation, added []scope) []scope {
 }
 
 // checkQuotas checks applied operations against all quotas and patterns. added is the result of appendAdded
-// for them. It returns the rejection if they fail; first and otherwise are as for QuotaError.answer.
+// for them. It returns the rejection if they fail; first and otherwise are as for protocol.QuotaAnswer.
 func (d *Draft) checkQuotas(operations []protocol.Operation, added []scope, before tree.Mark, excused excuse, first int, otherwise bool) (rejection protocol.Answer, failed bool) {
 	var err error
 	over := d.overQuota(operations, before, excused)

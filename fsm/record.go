@@ -8,6 +8,10 @@ import (
 	"example.com/gstate/tree"
 )
 
+// A record is an object that a Go struct describes. Its fields are the direct children whose keys the struct declares,
+// in any case, as in [tree.Value.Decode]. The other children are collections and recipes below the record, or the
+// fields of another release. A command lists the names of fields in the order of [tree.CompareKeys].
+
 // IsField reports whether a stored key belongs to one of the named fields.
 //
 // It is exported for gstate's own packages.

@@ -30,7 +30,7 @@ const builtItems = 4096
 // for the children that it sorts and the links that it follows. A page in order of "$key" is charged only
 // for the children that it visits.
 //
-// The indexes must come from Internals.ChooseIndexes, and may belong to another version of t. The children that they
+// A program passes no indexes. Those of Internals.ChooseIndexes may belong to another version of t. The children that they
 // skip cost no work. An index can also add work, so a query that exceeds the limit gets a second attempt without them.
 func (q Query) Evaluate(ctx context.Context, t *Tree, work int, indexes ...Index) *Output {
 	indexes = derivedFor(t, indexes)

@@ -47,7 +47,7 @@ type fullResult struct {
 	// listed has the keys of the items in each list of value that is not inside another map, in the order of value.
 	listed [][]string
 	err    error
-	memory int64 // see Result.Memory
+	memory int64 // see Internals.MemoryOfResult
 }
 
 // newFullResult evaluates q in full, within work. An index can also add work, so it tries again without them if necessary.

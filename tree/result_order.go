@@ -18,7 +18,7 @@ import (
 // It is exported for gstate's own packages.
 type Order struct {
 	query Query
-	// short reports that the page for which Query.Share has made the order is short. deferred is set by Defer.
+	// short reports that the page for which Internals.ShareOrder has made the order is short. deferred is set by Defer.
 	short, deferred bool
 	// current is nil if the item has no children, or if the results are not incremental.
 	current atomic.Pointer[orderVersion]
@@ -50,7 +50,7 @@ func (internals) ShareOrder(q Query, choose func(*Order) *Order) Query {
 	return q
 }
 
-// share implements Query.Share for the item at p. It returns s itself if s has no page.
+// share implements Internals.ShareOrder for the item at p. It returns s itself if s has no page.
 func (s *shape) share(p Path, choose func(*Order) *Order) *shape {
 	if s == nil || s.form != formFields && !s.isPage() {
 		return s

@@ -64,7 +64,7 @@ type (
 	objectData *member
 )
 
-// lazyObject returns the members of an object that is built on demand; see Result.LazyValue.
+// lazyObject returns the members of an object that is built on demand; see Internals.LazyValue.
 type lazyObject func() []member
 
 // lazyArray is like lazyObject for the elements of an array.

@@ -58,7 +58,7 @@ func (h *handler) record(c *call, e endpoint, err error) {
 	}
 }
 
-// ItemPath returns the path of the item or the query that a request has read.
+// itemPath returns the path of the item or the query that a request has read.
 func itemPath(c *call) tree.Path { return c.path }
 
 // routeOf returns an escaped URL path that locate has accepted, without the part that the client chooses.

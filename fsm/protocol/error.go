@@ -132,9 +132,6 @@ func (o Operation) explainCause(cause error) error {
 	return cause
 }
 
-// Atomic operations compute their result from the item's value at apply time.
-// Concurrent additions to one number are never lost and need no condition or retry.
-
 // ErrWrongKind means that an operation does not apply to the kind of item at its
 // path, such as adding a number to a string, or inserting an item below one.
 var ErrWrongKind = errors.New("wrong kind of item for this operation")

@@ -91,7 +91,7 @@ const (
 
 // Rules of feature level 3.
 const (
-	// CostLevel is the feature level from which MaxCost bounds each command, and maxCleanup each
+	// CostLevel is the feature level from which MaxCost bounds each command, and a budget in package fsm each
 	// phase of a cascade.
 	CostLevel Level = 3
 	// QueryStepsLevel is the feature level from which the small steps of a query count against

@@ -7,11 +7,8 @@ const MaxCursors = 4096
 // path, and the deletions that one removal triggers.
 const MaxMarkedParents = 8
 
-// A record is an object that a Go struct describes. Its fields are the direct children whose keys the struct declares,
-// in any case, as in [tree.Value.Decode]. The other children are collections and recipes below the record, or the
-// fields of another release. A command lists the names of fields in the order of [tree.CompareKeys].
-
-// MaxFields is the most names in [Operation].Omitted and [Condition].Fields.
+// MaxFields is the most names in [Operation].Omitted and [Condition].Fields. They name
+// the fields of a Go struct, in the order of tree.CompareKeys.
 //
 // It is exported for gstate's own packages.
 const MaxFields = 1024

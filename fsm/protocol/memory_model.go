@@ -27,7 +27,7 @@ func (m MemoryModel) Packs() bool { return m >= 5 }
 
 // DeferredMemory is the most that on-leave operations add when they run.
 type DeferredMemory struct {
-	// Narrow holds up to NarrowModel, and wide is what the unpacking of wide records adds to it.
+	// Narrow holds up to NarrowModel, and Wide is what the unpacking of wide records adds to it.
 	Narrow, Wide int64
 }
 
@@ -40,9 +40,6 @@ func (d *DeferredMemory) Add(other DeferredMemory) {
 func (d *DeferredMemory) Subtract(other DeferredMemory) {
 	d.Narrow, d.Wide = d.Narrow-other.Narrow, d.Wide-other.Wide
 }
-
-// A small write can end the packing of an array or object (see tree.Item.Memory), and so add more
-// memory than it writes. The functions in this file bound that part of a MemoryDelta.
 
 // maxNarrowUnpacking is tree.MaxUnpackingMemory under NarrowModel.
 const maxNarrowUnpacking = 2832

@@ -10,7 +10,7 @@ import "example.com/gstate/tree"
 //     their prices, and its Net leaves out what the state already contains.
 //
 // A new kind of operation needs one case in price. It is then charged in full until
-// growthPass.missing gives it credit. TestAdmissionNeverChargesLessThanTheGrowth checks the result.
+// growthPass.missing in package fsm gives it credit. TestAdmissionNeverChargesLessThanTheGrowth checks the result.
 //
 // Prices only decide what a leader proposes, so they may change without a feature level. The cost of a
 // command (cost.go) and quotas are separate, because replicas must agree on them.
@@ -76,7 +76,7 @@ type OperationSize struct {
 	path, owner PathSize
 	// value is the unpacked memory of the value without its key, and elements the number of its children.
 	value, elements int64
-	// OnLeave is MemoryModel.registered of the on-leave operations, or 0 if there are none.
+	// OnLeave is MemoryModel.Registered of the on-leave operations, or 0 if there are none.
 	OnLeave int64
 }
 
@@ -156,7 +156,7 @@ func (p PathSize) Cascade() int64 { return (p.keys + 1) * (2*keyedEntryMemory + 
 // Quota returns the memory of a quota on the path, without its limits.
 func (p PathSize) Quota() int64 { return p.Record() + p.ParsedQuota() }
 
-// ParsedQuota returns the memory of a quota in the trie of quotaNode, which has a map for each key.
+// ParsedQuota returns the memory of a quota in the trie of package fsm's quotaNode, which has a map for each key.
 func (p PathSize) ParsedQuota() int64 {
 	return tree.Internals.EstimateMemory(2*int(p.keys), p.Encoded())
 }
@@ -188,7 +188,7 @@ const (
 	MaxRecordKey = MaxPlainKey + 64
 )
 
-// A lifetime record is an object with the fields that lifetimeIndex lists. Most records have nothing but a
+// A lifetime record is an object with the fields that fsm/lifetime.go lists. Most records have nothing but a
 // lease, so such a record with a plain key is compact: one leaf with created, ttl and due, 8 bytes each.
 const CompactBytes = 24
 

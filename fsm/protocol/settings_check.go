@@ -75,7 +75,7 @@ func (e *LimitError) Error() string {
 // Unwrap returns tree.ErrTooLarge.
 func (e *LimitError) Unwrap() error { return tree.ErrTooLarge }
 
-// limitErrorOf is the inverse of limitValue.
+// limitErrorOf is the inverse of limitValue in package fsm.
 func limitErrorOf(value tree.Value) *LimitError {
 	setting, _ := value.Get("setting")
 	has, _ := value.Get("has")

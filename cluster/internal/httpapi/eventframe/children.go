@@ -72,7 +72,7 @@ func (c childChanges) writeChild(j *jsonwrite.Writer, key string, path tree.Path
 	}
 }
 
-// itemParameter returns the text of path that itemRoute accepts, in which a first key with a slash is quoted.
+// itemParameter returns the text of path that /v1/item accepts, in which a first key with a slash is quoted.
 func itemParameter(path tree.Path) string {
 	text := path.String()
 	if len(path) == 0 || text[0] == '"' || !strings.Contains(path[0], "/") {

@@ -47,6 +47,7 @@ func writeExpired(j *jsonwrite.Writer, expired []api.Expiry) {
 	}
 }
 
+// Encoder encodes the events of one query for one stream. It keeps the previous result, from which it computes differences.
 type Encoder struct {
 	// Resumed reports that the client already has the result at the revision it resumes from.
 	Resumed bool
@@ -57,14 +58,14 @@ type Encoder struct {
 	Path tree.Path
 	// View is nil unless the stream is a feed's.
 	View *View
-	// existed and value are Exists and Value of the previous event.
+	// existed and Value are Exists and Value of the previous event.
 	existed bool
 	Value   tree.Value
 	// Held is the memory that the last frame holds, in bytes.
 	Held int64
 }
 
-// Compares reports whether frame compares the result of e with the previous one.
+// Compares reports whether Frame compares the result of e with the previous one.
 func (t *Encoder) Compares(e cluster.Event) bool {
 	return !e.Progress && (t.Deltas || t.Changes || t.OnlyChanges || t.OnlyChildren || t.Resumed && e.Synced)
 }

@@ -7,7 +7,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// lookahead is how far patch looks ahead for a shifted array element. Runs of up to this many insertions or
+// lookahead is how far Patch looks ahead for a shifted array element. Runs of up to this many insertions or
 // deletions in the middle of an array are detected.
 const lookahead = 8
 
@@ -26,7 +26,7 @@ func Patch(before, now tree.Value) []step {
 	return p.steps
 }
 
-// splicePatch is like patch, for two results of which only the differences are given.
+// splicePatch is like Patch, for two results of which only the differences are given.
 func splicePatch(splices []tree.Splice) []step {
 	var p patcher
 	place := make([]byte, 0, 128)

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// ViewsEncoder encodes the events of FeedConfig.Views, whose result is an object with one member for each view.
+// ViewsEncoder encodes the events of web.FeedConfig.Views, whose result is an object with one member for each view.
 type ViewsEncoder struct {
 	deltas bool
 	views  []namedView
@@ -56,7 +56,7 @@ func (t *ViewsEncoder) Show(head cluster.Event, events []cluster.Event) (visible
 	return visible || head.Reset || head.Progress
 }
 
-// ComparesLarge reports whether frame compares large results.
+// ComparesLarge reports whether Frame compares large results.
 func (t *ViewsEncoder) ComparesLarge(head cluster.Event, events []cluster.Event) bool {
 	for _, e := range events {
 		if t.deltas && !head.Reset && !e.Progress && IsLarge(e) {
@@ -66,7 +66,7 @@ func (t *ViewsEncoder) ComparesLarge(head cluster.Event, events []cluster.Event)
 	return false
 }
 
-// Frame returns the frame of an event, and the memory that it holds. It does not change t; see sent.
+// Frame returns the frame of an event, and the memory that it holds. It does not change t; see Sent.
 func (t *ViewsEncoder) Frame(head cluster.Event, events []cluster.Event) (_ jsonwrite.Content, held int64) {
 	switch {
 	case head.Progress:
@@ -100,7 +100,7 @@ func (t *ViewsEncoder) writeResult(j *jsonwrite.Writer, events []cluster.Event) 
 	j.Text("}")
 }
 
-// Whole returns all views as a reset would send them. Unlike frame, it accepts the events that show has skipped.
+// Whole returns all views as a reset would send them. Unlike Frame, it accepts the events that Show has skipped.
 func (t *ViewsEncoder) Whole(events []cluster.Event) jsonwrite.Content {
 	return func(j *jsonwrite.Writer) {
 		shown := make([]cluster.Event, len(events))
@@ -155,7 +155,7 @@ func (v *namedView) patch(e cluster.Event) (_ jsonwrite.Content, held int64) {
 	return list, changesMemory(nil, steps)
 }
 
-// contentWriter is a content as an io.WriterTo that does not count its bytes.
+// contentWriter is a jsonwrite.Content as an io.WriterTo that does not count its bytes.
 type contentWriter jsonwrite.Content
 
 // WriteTo implements io.WriterTo.

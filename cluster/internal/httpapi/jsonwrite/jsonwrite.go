@@ -89,7 +89,6 @@ type Writer struct {
 	scratch bytes.Buffer
 }
 
-// text writes s verbatim.
 // Err returns the first error, after which j writes nothing more.
 func (j *Writer) Err() error { return j.err }
 
@@ -101,7 +100,7 @@ func (j *Writer) Number(n uint64) *Writer {
 	return j.write(strconv.AppendUint(j.buffer(len("18446744073709551615")), n, 10))
 }
 
-// Quoted writes s as small does, but without allocating if s needs no escapes.
+// Quoted writes s as Small does, but without allocating if s needs no escapes.
 func (j *Writer) Quoted(s string) *Writer {
 	if strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' || r == '"' || r == '\\' }) {
 		return j.Small(s)

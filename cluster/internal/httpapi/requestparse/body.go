@@ -61,12 +61,12 @@ type Fields map[string]Span
 // Span is a part of a request body. The zero value is an absent field.
 type Span struct {
 	Text []byte
-	// text starts at body[offset].
+	// Text starts at Body[offset].
 	Body   []byte
 	offset int
 }
 
-// locate replaces the offset in an error from parsing s.text with a line and column of the body.
+// locate replaces the offset in an error from parsing s.Text with a line and column of the body.
 func (s Span) locate(err error) error {
 	if syntax, ok := errors.AsType[*tree.JSONError](err); ok {
 		return textfile.LocateJSONError(s.Body, &tree.JSONError{Offset: s.offset + syntax.Offset, Err: syntax.Err})

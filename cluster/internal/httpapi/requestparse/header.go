@@ -43,7 +43,7 @@ func Single(header http.Header, name string) (text string, given bool, err error
 
 // Tags is the value of If-Match or If-None-Match.
 type Tags struct {
-	// Given reports that the header is present, and wildcard that it is *.
+	// Given reports that the header is present, and Wildcard that it is *.
 	Given, Wildcard bool
 	// Revisions omits the tags that are not revisions, since they match nothing.
 	Revisions []uint64

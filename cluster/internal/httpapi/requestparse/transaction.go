@@ -82,7 +82,7 @@ func ReadClauses[T any](r BodyReader, what string, known Forms[T], admit func(Fi
 
 // Form describes the fields of one kind of clause and how to parse it.
 type Form[T any] struct {
-	// Required and optional name the required argument field and the optional ones. Either can be empty.
+	// Required and Optional name the required argument field and the optional ones. Either can be empty.
 	Required string
 	Optional []string
 	// Read converts a clause of this kind to a condition or an operation.

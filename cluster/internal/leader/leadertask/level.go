@@ -20,7 +20,7 @@ import (
 
 // The feature level lets members of different releases coexist during an upgrade: a
 // new feature is written to the log only once all members support it
-// (fsm/level.go). The leader polls the members and then raises the level,
+// (fsm/protocol/level.go). The leader polls the members and then raises the level,
 // irreversibly.
 //
 // Below protocol.MinLevel the cluster accepts no write, so it could not be drained or repaired. Only a

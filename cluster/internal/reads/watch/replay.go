@@ -24,7 +24,7 @@ type Replayer struct {
 	revision uint64
 	result   *tree.Result
 	// memory is reserved for result. unmeasured counts the results since it was last adjusted.
-	// initial is the least that is reserved: Result.Memory omits the past version of a shared order.
+	// initial is the least that is reserved: tree.Internals.MemoryOfResult omits the past version of a shared order.
 	memory     history.Reservation
 	initial    int64
 	unmeasured int
