@@ -33,6 +33,7 @@ jobs:
           node-version: 26
       - run: .ci/run
         env:
+          BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
           GROUP: ${{ matrix.group }}
 
   # The README's commands, on the systems that the scripts do not support.
