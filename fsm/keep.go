@@ -13,14 +13,19 @@ import (
 // queueKind is the [Declaration].Kind of a queue.
 const queueKind = "queue"
 
-// isQueuePart reports whether the child of a queue with the given key holds the queue's own records. Any other child is
-// ordinary data or another recipe. The list decides how commands are applied, so a change needs a new feature level.
-func isQueuePart(key string) bool {
-	switch key {
-	case "tasks", "taken", "delayed", "sequence-tasks", "sequence-taken", "dead", "unique", "times", "queue-workers":
-		return true
+// isPart reports whether the child with the given key holds the records of a recipe of ClassProgress. Any other child is
+// ordinary data or another recipe. A queue's pause and its pointers to dead letters are leaves, and so hold no tasks.
+// The lists decide how commands are applied, so a change needs a new feature level.
+func isPart(kind, key string) bool {
+	switch kind {
+	case queueKind:
+		return slices.Contains([]string{"tasks", "taken", "delayed", "sequence-tasks", "sequence-taken", "dead", "unique", "times", "queue-workers"}, key)
+	case "schedule":
+		return slices.Contains([]string{"status", "running", "paused", "requested"}, key)
+	case "reaction":
+		return key == "line" || key == "cursor"
 	}
-	return false
+	return true // a program's own recipe owns its whole subtree
 }
 
 // FollowRecipes lets a view predict which recipes an operation keeps, from the declarations of s.
@@ -93,7 +98,7 @@ func keptIn(o *protocol.Operation, record tree.Item, index declarations, cost *m
 	for name, trie := range index.Children() {
 		node, _ := descend(trie, o.Path)
 		if node.Len() > 0 {
-			search.operation, search.queues = *o, kindOfTrie(name) == queueKind
+			search.operation, search.kind = *o, kindOfTrie(name)
 			err = cmp.Or(err, search.visit(slices.Clip(o.Path), node, record, valueByKey(o), merges(o)))
 		}
 	}
@@ -106,9 +111,9 @@ type omissionSearch struct {
 	operation protocol.Operation
 	// record is the item at the operation's path.
 	record tree.Item
-	// queues reports that the current trie is one of queueKind.
-	queues bool
-	kept   keptItems
+	// kind is that of the current trie.
+	kind string
+	kept keptItems
 }
 
 // visit examines the declarations at or below a node of a trie, whose item at path gets value. It may write to the
@@ -154,7 +159,7 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 		return nil
 	case (value.Kind() == tree.Null || value.Kind() == tree.Object && value.Len() == 0) && s.keep(path):
 		return s.cost.spend(pathCost(path))
-	case !s.queues:
+	case s.kind != queueKind:
 		return s.checkChildren(item, value, merged)
 	}
 	err := s.checkTasks(item, value, merged)
@@ -164,14 +169,14 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 	return s.checkAdded(item, value, 0)
 }
 
-// checkChildren returns ErrRecipeInUse if value would remove a child of recipe, such as the status of a schedule or the cursor of a reaction.
+// checkChildren returns ErrRecipeInUse if value would remove a part of recipe, such as the status of a schedule or the cursor of a reaction.
 func (s *omissionSearch) checkChildren(recipe tree.Item, value tree.Value, merged bool) error {
 	if merged {
 		return nil
 	}
 	for key := range recipe.Children() {
 		_, written := value.Get(key)
-		if !written {
+		if !written && isPart(s.kind, key) {
 			return protocol.ErrRecipeInUse
 		}
 	}
@@ -182,7 +187,7 @@ func (s *omissionSearch) checkChildren(recipe tree.Item, value tree.Value, merge
 // item is depth keys below a queue. A task is what checkRecords takes for one.
 func (s *omissionSearch) checkAdded(item tree.Item, value tree.Value, depth int) error {
 	for key, member := range value.Members() {
-		if member.Kind() != tree.Object || member.Len() == 0 || depth == 0 && !isQueuePart(key) {
+		if member.Kind() != tree.Object || member.Len() == 0 || depth == 0 && !isPart(queueKind, key) {
 			continue
 		}
 		err := s.cost.spend(protocol.LookupCost)
@@ -205,7 +210,7 @@ func (s *omissionSearch) checkAdded(item tree.Item, value tree.Value, depth int)
 func (s *omissionSearch) checkTasks(queue tree.Item, value tree.Value, merged bool) error {
 	if merged {
 		for key, member := range value.Members() {
-			if member.Kind() == tree.Object || !isQueuePart(key) { // an object is merged too
+			if member.Kind() == tree.Object || !isPart(queueKind, key) { // an object is merged too
 				continue
 			}
 			child, _ := queue.Child(key)
@@ -217,7 +222,7 @@ func (s *omissionSearch) checkTasks(queue tree.Item, value tree.Value, merged bo
 		return nil
 	}
 	for key, child := range queue.Children() {
-		if !isQueuePart(key) {
+		if !isPart(queueKind, key) {
 			continue
 		}
 		member, _ := value.Get(key)

@@ -18,7 +18,7 @@ const (
 )
 
 // withRecipes returns a driver whose item r is storedRecord, with sequences and a queue. The item s has recipes without tasks,
-// and n has a queue inside another.
+// n has a queue inside another, p has data beside a schedule and a reaction, and o has a recipe of another kind.
 func withRecipes(t *testing.T, level protocol.Level) *driver {
 	declare := func(path, kind string, class Class) protocol.Operation {
 		return protocol.Declare{Path: parsePath(t, path), Kind: kind, Class: class}.Operation()
@@ -27,6 +27,8 @@ func withRecipes(t *testing.T, level protocol.Level) *driver {
 	d.must(declare("r.ids", "ids", protocol.ClassSequence), declare("r.parts.a.ids", "ids", protocol.ClassSequence), declare("r.mail", "queue", protocol.ClassProgress),
 		declare("s.idle", "queue", protocol.ClassProgress), declare("s.daily", "schedule", protocol.ClassProgress), declare("s.ids", "ids", protocol.ClassSequence),
 		set(t, "r", storedRecord), set(t, "s", `{"idle":{"paused":1,"note":{"a":1},"config":{"retry":{"max":3}}},"daily":{"status":{"last":{"n":1}}},"ids":null}`))
+	d.must(declare("p.daily", "schedule", protocol.ClassProgress), declare("p.sync", "reaction", protocol.ClassProgress), declare("o.own", "own", protocol.ClassProgress),
+		set(t, "p", `{"daily":{"note":1,"paused":1},"sync":{"cursor":1,"note":1}}`), set(t, "o.own", `{"done":1,"note":1}`))
 	d.must(declare("n.mail", "queue", protocol.ClassProgress), declare("n.mail.urgent", "queue", protocol.ClassProgress), set(t, "n.mail.urgent", storedQueue))
 	return d
 }
@@ -72,6 +74,9 @@ func TestValueDoesNotOverwriteASequenceOrTasks(t *testing.T) {
 		"null for a schedule":       {protocol.OpSet, "s", `{"daily":null}`, protocol.CodeRecipeInUse},
 		"a merge into a schedule":   {protocol.OpSet, "s", `{"daily":{"note":1}}`, protocol.CodeOK},
 		"the schedule's own path":   {protocol.OpPut, "s.daily", `{}`, protocol.CodeOK},
+		"without data beside parts": {protocol.OpPut, "p", `{"daily":{"paused":1},"sync":{"cursor":1}}`, protocol.CodeOK},
+		"without a cursor":          {protocol.OpPut, "p", `{"daily":{"paused":1},"sync":{"note":1}}`, protocol.CodeRecipeInUse},
+		"a child of another kind":   {protocol.OpPut, "o", `{"own":{"done":1}}`, protocol.CodeRecipeInUse},
 		"a delete":                  {protocol.OpDelete, "r", `null`, protocol.CodeOK},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,6 +1,6 @@
 // Package owned says which items at a declared path belong to the recipe. Everything else there is ordinary data or
-// another recipe. Recipes, reverts, exports and imports share this one table. The state machine has only its own list
-// of the parts of a queue.
+// another recipe. Recipes, reverts, exports and imports share this one table. The state machine has its own list
+// of the parts of queues, schedules and reactions, which must not change within a feature level.
 package owned
 
 import (
