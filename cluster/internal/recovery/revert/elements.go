@@ -20,12 +20,11 @@ func (p *Plan) checkElements(ctx context.Context, session *history.Session, now 
 		if !isArray || tree.Internals.HaveEqualValues(p.Old, p.New) {
 			continue
 		}
-		_, occupied := array.Child(index)
 		var refusal error
 		err := session.Backward(ctx, p.Past, p.Revision, history.Scope{p.Path[:n]}, func(step history.Step) bool {
 			before, _ := step.Before.Get(p.Path[:n])
 			after, _ := step.After.Get(p.Path[:n])
-			if displaces(before, after, index, occupied) {
+			if displaces(before, after, array, index) {
 				refusal = fmt.Errorf("%w: revision %d has moved or removed the element at index %s; revert the whole array %v",
 					protocol.ErrWrongKind, step.Revision, index, p.Path[:n])
 			}
@@ -39,15 +38,17 @@ func (p *Plan) checkElements(ctx context.Context, session *history.Session, now 
 	return nil
 }
 
-// displaces reports whether one change of an array takes index from its element. occupied reports that the index has an element now.
-func displaces(before, after tree.Item, index string, occupied bool) bool {
+// displaces reports whether one change of an array takes index from its element. now is the current version of the array.
+func displaces(before, after, now tree.Item, index string) bool {
 	was, existed := before.Child(index)
 	is, exists := after.Child(index)
+	_, occupied := now.Child(index)
 	_, wasArray := before.NextIndex()
+	truncated := existed && !exists && after.Kind() != tree.Object // a gap would have kept the index free
 	switch {
 	case !wasArray || tree.Internals.HaveEqualValues(was, is):
 		return false
-	case existed && !exists && occupied && after.Kind() != tree.Object: // an append has reused the index, which it cannot do with a gap
+	case truncated && (occupied || arrived(before, now, was)): // a later write has reused the index, or stored the element at another one
 		return true
 	case arrived(before, after, was) || arrived(after, before, is):
 		return true

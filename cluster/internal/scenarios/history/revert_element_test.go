@@ -49,6 +49,11 @@ func TestRevertDoesNotTakeOneElementForAnother(t *testing.T) {
 			"edited with a removal":  {[]cluster.Op{put(`[{"n":9},{"n":2}]`)}, tree.Path{"0"}, `[{"n":1},{"n":2}]`},
 			"moved to the end":       {[]cluster.Op{put(`[{"n":9},{"n":2},{"n":3},{"n":1}]`)}, tree.Path{"0"}, ""},
 			"a sliding window":       {[]cluster.Op{put(`[{"n":2},{"n":3},{"n":4}]`)}, tree.Path{"2"}, ""},
+			"cleared and refilled":   {[]cluster.Op{put(`null`), put(`[{"n":2},{"n":3}]`)}, tree.Path{"2"}, ""},
+			"deleted and refilled":   {[]cluster.Op{cluster.Delete(list), put(`[{"n":3}]`)}, tree.Path{"2", "n"}, ""},
+			"refilled without it":    {[]cluster.Op{put(`[]`), put(`[{"n":1},{"n":2}]`)}, tree.Path{"2"}, stored},
+			"removed and moved":      {[]cluster.Op{cluster.RemoveAt(list, 2), put(`{"n":3}`, "0")}, tree.Path{"2"}, ""},
+			"repeated after a gap":   {[]cluster.Op{gap, put(`{"n":2}`, "3")}, tree.Path{"1"}, `[{"n":1},{"n":2},{"n":3},{"n":2}]`},
 			"the whole array":        {[]cluster.Op{cluster.RemoveAt(list, 0)}, nil, stored},
 		} {
 			past := scenarios.Must(node.Apply(ctx, cluster.Delete(list), put(stored))).Revision
