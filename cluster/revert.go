@@ -16,7 +16,7 @@ import (
 // is in the history like any other, and may exceed the size limit of a write. Revert returns the
 // tree's revision after it. To revert to a time, call [Node.RevisionAt] first.
 //
-// If path is at or inside an element of an array, and a removal or a reordering has since given its index to another element,
+// If path is at or inside an element of an array, and a write has since moved that element or given its index to another,
 // Revert fails with [ErrWrongKind]. Revert the whole array instead.
 //
 // An item is temporary if it has a lease, is [Ephemeral], or is owned by such an item. If data of that kind, or data with
