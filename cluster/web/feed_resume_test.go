@@ -169,11 +169,14 @@ func TestGoClientGetsAnIdleFeedsResultOnce(t *testing.T) {
 					mustApply(t, node, cluster.Put(tree.Path{"rooms", "anna", "secret"}, "new"))
 				}
 				response, err := fakehttp.Handler(feed.ServeHTTP).RoundTrip(r)
+				if err != nil { // a stream can begin at the instant at which the watch ends
+					return nil, err
+				}
 				response.Body = struct {
 					io.Reader
 					io.Closer
 				}{io.TeeReader(response.Body, &received), response.Body}
-				return response, err
+				return response, nil
 			})})
 			if err != nil {
 				t.Fatal(err)
