@@ -127,11 +127,14 @@ func (w *feedWorld) transport(tab *feedTab) fakehttp.Func {
 		r = r.Clone(ctx)
 		r.Header.Set("Authorization", "Bearer "+stream.session.id)
 		response, err := fakehttp.Handler(feed.ServeHTTP).RoundTrip(r)
+		if err != nil {
+			return nil, err
+		}
 		response.Body = struct {
 			io.Reader
 			io.Closer
 		}{io.TeeReader(response.Body, stream), response.Body}
-		return response, err
+		return response, nil
 	}
 }
 
