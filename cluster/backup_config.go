@@ -34,8 +34,8 @@ const DefaultBackupEvery, MinBackupEvery = time.Hour, 100 * time.Millisecond
 // Despite the test, a cluster can start empty in these cases, although backups exist elsewhere:
 //
 //   - To and RestoreFrom name the same wrong, empty location on all members: another bucket, prefix or volume, or a mount point
-//     on a machine that they share. That cannot be told from a first start.
-//   - To and RestoreFrom have different Stores of your own, and neither has a method Locate(name string) string to tell them apart.
+//     on a machine that they share. A node cannot distinguish that from a first start.
+//   - To and RestoreFrom have different Stores of your own, and neither has a method Locate(name string) string that distinguishes them.
 //   - The cluster has one member, which sees an empty mount point. That includes a first node that the others have yet to join.
 //   - The leader lacks RestoreFrom, and so accepts writes without asking the other members.
 //   - All followers lack RestoreFrom. They cannot look for the probe file, so the directory is not tested.
