@@ -42,7 +42,7 @@ type Op struct {
 // Put fails with [ErrWrongKind] if an ancestor is a leaf other than null, which [Set] would
 // overwrite. Like any operation that stores a value, it also does so if it would remove the holder
 // of a lock, or an entry of another recipe of [ClassLive], at or below path. From feature level 10, the same
-// holds if value omits or lowers an ID generator below path, or omits a schedule, a reaction, or a task or dead letter of a queue there,
+// holds if value omits or lowers an ID generator below path, or omits a schedule, a reaction, or a task, a dead letter or the pause of a queue there,
 // as an outdated copy of the item can. [Ref.Put] keeps those. No value can add a task to a queue below path that has items.
 //
 // An overwritten item is still the same item: it keeps its TTL, which is not

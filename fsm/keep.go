@@ -14,14 +14,14 @@ import (
 const queueKind = "queue"
 
 // isPart reports whether the child with the given key holds the records of a recipe of ClassProgress. Any other child is
-// ordinary data or another recipe. A queue's pause and its pointers to dead letters are leaves, and so hold no tasks.
+// ordinary data or another recipe. A queue's pause and its pointers to dead letters are leaves, and so are not listed.
 // The lists decide how commands are applied, so a change needs a new feature level.
 func isPart(kind, key string) bool {
 	switch kind {
 	case queueKind:
 		return slices.Contains([]string{"tasks", "taken", "delayed", "sequence-tasks", "sequence-taken", "dead", "unique", "times", "queue-workers"}, key)
 	case "schedule":
-		return slices.Contains([]string{"status", "running", "paused", "requested"}, key)
+		return slices.Contains([]string{"status", "running", PausedKey, "requested"}, key)
 	case "reaction":
 		return key == "line" || key == "cursor"
 	}
@@ -161,6 +161,11 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 		return s.cost.spend(pathCost(path))
 	case s.kind != queueKind:
 		return s.checkChildren(item, value, merged)
+	}
+	_, paused := item.Child(PausedKey)
+	_, staysPaused := value.Get(PausedKey)
+	if paused && !staysPaused && !merged {
+		return protocol.ErrRecipeInUse
 	}
 	err := s.checkTasks(item, value, merged)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 )
 
 // A value that overwrites a record would also remove the recipes inside it. From KeepLevel on, an operation that stores
-// a value is refused if that value omits or lowers a sequence, omits or adds a task of a queue, or omits a record of another recipe of
-// ClassProgress, strictly below the operation's path. Operation.Keeps selects another outcome.
+// a value is refused if that value omits or lowers a sequence, omits or adds a task of a queue, omits its pause, or omits a record of
+// another recipe of ClassProgress, strictly below the operation's path. Operation.Keeps selects another outcome.
 
 // Keep says what an [OpPut] or an [OpReplace] does with stored items that its value omits. With 0, it deletes them, but
 // fails instead of deleting or lowering a sequence, or deleting a task or other progress. Any other value requires [KeepLevel].

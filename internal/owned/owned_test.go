@@ -17,9 +17,6 @@ func TestStateMachineProtectsTheSameParts(t *testing.T) {
 			continue
 		}
 		for _, key := range append(slices.Sorted(maps.Keys(keys)), "config") {
-			if kind == "queue" && key == "paused" { // a leaf, which holds no tasks
-				continue
-			}
 			draft := fsm.NewDraft(tree.New())
 			stored := draft.Apply(protocol.Transaction{Operations: []protocol.Operation{
 				protocol.Declare{Path: recipe, Kind: kind, Class: protocol.ClassProgress}.Operation(),
