@@ -17,6 +17,7 @@ const DefaultBackupEvery, MinBackupEvery = time.Hour, 100 * time.Millisecond
 //   - If the store is empty on every member, and To has the same location, the cluster starts empty.
 //   - If it is empty, and To is nil or has another location, the nodes retry, because the location is probably wrong.
 //     The locations are compared as [backup.Archive.Locate] spells them, but any two paths of one directory are the same.
+//     A Store of your own without a Locate method must be the same value in both, so use one Archive for them.
 //   - If it has backups, the newest undamaged one is restored, even if its tree is empty. The members do not check that
 //     they all see the same backups: the first member to restore uses the newest backup that it sees.
 //   - The nodes retry if the store is missing or unreachable, cannot be decrypted, is a parent or a subdirectory of the
@@ -35,7 +36,6 @@ const DefaultBackupEvery, MinBackupEvery = time.Hour, 100 * time.Millisecond
 //
 //   - To and RestoreFrom name the same wrong, empty location on all members: another bucket, prefix or volume, or a mount point
 //     on a machine that they share. A node cannot distinguish that from a first start.
-//   - To and RestoreFrom have different Stores of your own, and neither has a method Locate(name string) string that distinguishes them.
 //   - The cluster has one member, which sees an empty mount point. That includes a first node that the others have yet to join.
 //   - The leader lacks RestoreFrom, and so accepts writes without asking the other members.
 //   - All followers lack RestoreFrom. They cannot look for the probe file, so the directory is not tested.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"reflect"
 	"slices"
 	"time"
 
@@ -97,11 +98,18 @@ func (r *FirstRestore) confirmEmpty(ctx context.Context) error {
 // empty at a first start. Any other store was named for the backups in it, so its location is probably wrong.
 func (r *FirstRestore) checkOwnStore() error {
 	location := r.RestoreFrom.Locate("")
-	if r.To != nil && sameLocation(r.To.Locate(""), location) {
+	switch {
+	case r.To != nil && (sameStore(r.To, r.RestoreFrom) || location != "" && sameLocation(r.To.Locate(""), location)):
 		return nil
+	case location == "":
+		return errors.New("the store is empty, which counts as a first start only if Backups.To is the same Archive; check the location")
 	}
-	return fmt.Errorf("%s is empty, which counts as a first start only if --backup-to (Backups.To) names it too; check the location",
-		cmp.Or(location, "the store"))
+	return fmt.Errorf("%s is empty, which counts as a first start only if --backup-to (Backups.To) names it too; check the location", location)
+}
+
+// sameStore reports whether two archives have the same Store value.
+func sameStore(a, b *backup.Archive) bool {
+	return a == b || reflect.ValueOf(a.Store).Comparable() && a.Store == b.Store
 }
 
 // sameLocation reports whether two locations of stores are equal, or are paths of the same directory.

@@ -53,6 +53,39 @@ func TestSingleMemberStartsEmptyOnlyFromItsOwnStore(t *testing.T) {
 	})
 }
 
+// unlocatedStore has no Locate method, and cannot be compared with ==.
+type unlocatedStore struct {
+	backup.Store
+	_ []string
+}
+
+func TestStoresWithoutALocationMustBeIdenticalForAFirstStart(t *testing.T) {
+	t.Parallel()
+	dir := backup.Dir(t.TempDir())
+	store, archive := &unlocatedStore{Store: dir}, &backup.Archive{Store: unlocatedStore{Store: dir}}
+	other := unlocatedStore{Store: backup.Dir(t.TempDir())}
+	for name, c := range map[string]struct {
+		to, from *backup.Archive
+		want     error
+	}{
+		"one archive":               {archive, archive, nil},
+		"one store in two archives": {&backup.Archive{Store: store, Recent: 3}, &backup.Archive{Store: store}, nil},
+		"two stores":                {&backup.Archive{Store: &other}, &backup.Archive{Store: store}, cluster.ErrNotReady},
+		"two incomparable stores":   {&backup.Archive{Store: other}, archive, cluster.ErrNotReady},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				node := must(cluster.Open(t.Context(), cluster.Config{Dev: true, Backups: cluster.BackupConfig{To: c.to, RestoreFrom: c.from}}))
+				defer node.Close()
+				got := node.Status().NotReady
+				if !errors.Is(got, c.want) {
+					t.Errorf("got %v, want %v", got, c.want)
+				}
+			})
+		})
+	}
+}
+
 // This happens in the rolling upgrade of an unwritten cluster, because v0.11.0 starts from any empty store.
 func TestMemberWithoutAStoreOfItsOwnFollowsTheOthersEmptyStart(t *testing.T) {
 	t.Parallel()
