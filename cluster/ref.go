@@ -163,7 +163,7 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 // If T is any struct, Put keeps the queues, schedules, reactions and ID generators of package recipe inside the item, and does not lower a
 // generator's number. From feature level 10, it fails with [ErrWrongKind] if value removes a map entry, or clears a field, that
 // contains one of those, or if T is no struct and value omits those. A value that carries a copy of a queue, as in a
-// tree.Unknown, writes that copy, and fails if the copy lacks a task, or has one that has finished. If the queue has drained
+// tree.Unknown, writes that copy, and fails if the copy lacks a task or the pause, or has a task that has finished. If the queue has drained
 // since, the copy brings its tasks back.
 //
 // Below feature level 10, a Put that keeps something counts as an operation for each field. In [OnLeave], or in a
@@ -174,7 +174,7 @@ func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint
 
 // Overwrite is like [Ref.Put], but replaces the whole item, and so deletes the collections below it. Use it
 // for a tombstone, a reset or a reused key. Like [Node.Put], it fails with [ErrWrongKind] rather than delete a held lock,
-// an ID generator, a schedule, a reaction or the tasks of a queue; [Ref.Delete] removes those.
+// an ID generator, a schedule, a reaction, or the tasks or the pause of a queue; [Ref.Delete] removes those.
 func (r Ref[T]) Overwrite(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
 	return r.item.overwrite(ctx, reflect.TypeFor[T](), value, conditions)
 }

@@ -50,8 +50,8 @@ const (
 	CodeKeyReused Code = 11
 	// CodeProtected means that the operation would replace a leaf that [Operation].Protected covers.
 	CodeProtected Code = 12
-	// CodeRecipeInUse means that the operation would overwrite an entry of a recipe of [ClassLive], a sequence or the tasks
-	// of a queue, or make the entry of a recipe permanent.
+	// CodeRecipeInUse means that the operation would overwrite an entry of a recipe of [ClassLive], a sequence, or the tasks
+	// or the pause of a queue, or make the entry of a recipe permanent.
 	CodeRecipeInUse Code = 13
 	// CodeInArray means that the operation would give a new lifetime to an item in an array.
 	CodeInArray Code = 14

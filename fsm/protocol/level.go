@@ -63,7 +63,7 @@ type Level uint64
 //	        items in arrays get no new lifetimes;
 //	        an on-leave operation whose item is missing is skipped
 //	10      the cursor of a page has the lowest revision of its list;
-//	        a value does not overwrite a sequence or the tasks of a queue; Operation.Keeps and backup version 3;
+//	        a value does not overwrite a sequence, or the tasks or the pause of a queue; Operation.Keeps and backup version 3;
 //	        CondFieldsUnmodified;
 //	        Change.Bound; CondNoNewData; CondSearched;
 //	        a displaced idempotency Key leaves its hash;
