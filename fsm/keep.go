@@ -28,6 +28,12 @@ func isPart(kind, key string) bool {
 	return true // a program's own recipe owns its whole subtree
 }
 
+// isOwn reports whether a child belongs to a recipe of ClassProgress. Unlike isPart, it includes the leaves of a queue.
+// A change needs a new feature level too.
+func isOwn(kind, key string) bool {
+	return isPart(kind, key) || kind == queueKind && (key == PausedKey || strings.HasPrefix(key, "dead-at-"))
+}
+
 // FollowRecipes lets a view predict which recipes an operation keeps, from the declarations of s.
 //
 // It is exported for gstate's own packages.
@@ -157,6 +163,8 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 		return protocol.ErrRecipeInUse
 	case class != protocol.ClassProgress || item.Len() == 0:
 		return nil
+	case s.isFieldBeside(path, item, value) && s.mayKeep(path):
+		return s.keepOwn(path, item)
 	case (value.Kind() == tree.Null || value.Kind() == tree.Object && value.Len() == 0) && s.keep(path):
 		return s.cost.spend(pathCost(path))
 	case s.kind != queueKind:
@@ -259,9 +267,57 @@ func (s *omissionSearch) checkRecords(item tree.Item, value tree.Value) error {
 	return err
 }
 
+// isFieldBeside reports whether value is a struct's field at the path of recipe, and has only ordinary data.
+// A value with any of the recipe's own keys is a copy of the recipe.
+func (s *omissionSearch) isFieldBeside(path tree.Path, recipe tree.Item, value tree.Value) bool {
+	below := path[len(s.operation.Path):]
+	builtIn := s.kind == queueKind || s.kind == "schedule" || s.kind == "reaction"
+	if !s.keepsRecipes() || !builtIn || recipe.Kind() != tree.Object {
+		return false
+	}
+	if value.Kind() == tree.Null {
+		return len(below) == 1 && hasField(&s.operation, below[0], s.cost)
+	}
+	s.cost.charge(int64(value.Len()) * protocol.LookupCost)
+	for key := range value.Members() {
+		if isOwn(s.kind, key) {
+			return false
+		}
+	}
+	return value.Kind() == tree.Object
+}
+
+// keepOwn adds the own children of the recipe at path to the kept items, so that the operation writes the data beside them.
+func (s *omissionSearch) keepOwn(path tree.Path, recipe tree.Item) error {
+	err := s.cost.spend(pathCost(path) + int64(recipe.Len())*protocol.LookupCost)
+	if err != nil {
+		return err
+	}
+	below := path[len(s.operation.Path):]
+	for key := range recipe.Children() {
+		if isOwn(s.kind, key) {
+			s.kept = s.kept.with(below.Child(key))
+		}
+	}
+	return nil
+}
+
+func (s *omissionSearch) keepsRecipes() bool {
+	return s.operation.Keeps == protocol.KeepRecipes || s.operation.Keeps == protocol.KeepObjects
+}
+
 // keep adds the recipe at path to the kept items, and reports false if KeepRecipes does not apply to it.
 func (s *omissionSearch) keep(path tree.Path) bool {
-	if s.operation.Keeps != protocol.KeepRecipes && s.operation.Keeps != protocol.KeepObjects {
+	applies := s.mayKeep(path)
+	if applies {
+		s.kept = s.kept.with(path[len(s.operation.Path):])
+	}
+	return applies
+}
+
+// mayKeep reports whether KeepRecipes applies to the recipe at path.
+func (s *omissionSearch) mayKeep(path tree.Path) bool {
+	if !s.keepsRecipes() {
 		return false
 	}
 	below, item, value := path[len(s.operation.Path):], s.record, s.operation.Value
@@ -273,7 +329,6 @@ func (s *omissionSearch) keep(path tree.Path) bool {
 		item, _ = item.Child(key)
 		value, _ = value.Get(key)
 	}
-	s.kept = s.kept.with(below)
 	return true
 }
 

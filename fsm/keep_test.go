@@ -219,3 +219,26 @@ func TestKeepsIsEncodedAndNeedsItsLevel(t *testing.T) {
 		t.Errorf("the backup has version %d and level %d, with the errors %v and %v", version, backup.Level(), err, unreadable)
 	}
 }
+
+func TestPutWritesAFieldBesideARecipe(t *testing.T) {
+	const own = `"dead-at-1":"failed","paused":1,"tasks":{"k":{"value":1}}`
+	for name, c := range map[string]struct{ stored, written, want string }{
+		"cleared beside an idle queue": {`{"a":1}`, `{}`, `{}`},
+		"edited beside a pause":        {`{"a":1,"paused":1}`, `{"a":2}`, `{"a":2,"paused":1}`},
+		"edited beside tasks":          {`{"a":1,"b":1,` + own + `}`, `{"a":2}`, `{"a":2,` + own + `}`},
+		"cleared beside tasks":         {`{"a":1,` + own + `}`, `{}`, `{` + own + `}`},
+		"nil beside tasks":             {`{"a":1,` + own + `}`, `null`, `{` + own + `}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := withRecipes(t, protocol.KeepLevel)
+			d.must(writeText(t, protocol.OpPut, "r.mail", c.stored))
+			put := writeText(t, protocol.OpPut, "r", `{"mail":`+c.written+`}`)
+			put.Keeps = protocol.KeepObjects
+			answer, _ := d.try(put)
+			got := d.item("r", "mail").Value().String()
+			if answer.Code != protocol.CodeOK || got != c.want {
+				t.Errorf("got %s and %v, want %s", got, answer.Code.Err(), c.want)
+			}
+		})
+	}
+}
