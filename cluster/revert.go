@@ -17,7 +17,7 @@ import (
 // tree's revision after it. To revert to a time, call [Node.RevisionAt] first.
 //
 // If path is at or inside an element of an array, and a write has since moved that element or given its index to another,
-// Revert fails with [ErrWrongKind]. Revert the whole array instead.
+// Revert fails with [ErrWrongKind]. Revert the whole array instead. Elements have no IDs, so Revert recognizes a move by their values.
 //
 // An item is temporary if it has a lease, is [Ephemeral], or is owned by such an item. If data of that kind, or data with
 // [KeepWhile] or [OnLeave], has been removed since the earlier revision, Revert fails with [ErrWrongKind], because the history

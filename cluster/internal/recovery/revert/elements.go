@@ -21,13 +21,15 @@ func (p *Plan) checkElements(ctx context.Context, session *history.Session, now 
 			continue
 		}
 		var refusal error
+		next := array
 		err := session.Backward(ctx, p.Past, p.Revision, history.Scope{p.Path[:n]}, func(step history.Step) bool {
 			before, _ := step.Before.Get(p.Path[:n])
 			after, _ := step.After.Get(p.Path[:n])
-			if displaces(before, after, array, index) {
+			if displaces(before, after, next, array, index) {
 				refusal = fmt.Errorf("%w: revision %d has moved or removed the element at index %s; revert the whole array %v",
 					protocol.ErrWrongKind, step.Revision, index, p.Path[:n])
 			}
+			next = after
 			return refusal == nil
 		})
 		err = cmp.Or(refusal, err)
@@ -38,17 +40,20 @@ func (p *Plan) checkElements(ctx context.Context, session *history.Session, now 
 	return nil
 }
 
-// displaces reports whether one change of an array takes index from its element. now is the current version of the array.
-func displaces(before, after, now tree.Item, index string) bool {
+// displaces reports whether one change of an array takes index from its element. next is the array after the
+// following change, and now is its current version.
+func displaces(before, after, next, now tree.Item, index string) bool {
 	was, existed := before.Child(index)
 	is, exists := after.Child(index)
 	_, occupied := now.Child(index)
 	_, wasArray := before.NextIndex()
-	truncated := existed && !exists && after.Kind() != tree.Object // a gap would have kept the index free
+	_, staysArray := after.NextIndex()
+	leftGap := staysArray && after.Kind() == tree.Object // which keeps the index free
+	truncated := existed && !exists && !leftGap
 	switch {
 	case !wasArray || tree.Internals.HaveEqualValues(was, is):
 		return false
-	case truncated && (occupied || arrived(before, now, was)): // a later write has reused the index, or stored the element at another one
+	case truncated && (occupied || arrived(before, next, was) || arrived(before, now, was)): // a later write has reused the index, or stored the element at another one
 		return true
 	case arrived(before, after, was) || arrived(after, before, is):
 		return true

@@ -51,6 +51,8 @@ func TestRevertDoesNotTakeOneElementForAnother(t *testing.T) {
 			"a sliding window":       {[]cluster.Op{put(`[{"n":2},{"n":3},{"n":4}]`)}, tree.Path{"2"}, ""},
 			"cleared and refilled":   {[]cluster.Op{put(`null`), put(`[{"n":2},{"n":3}]`)}, tree.Path{"2"}, ""},
 			"deleted and refilled":   {[]cluster.Op{cluster.Delete(list), put(`[{"n":3}]`)}, tree.Path{"2", "n"}, ""},
+			"refilled and edited":    {[]cluster.Op{put(`[]`), put(`[{"n":2},{"n":3}]`), put(`1`, "1", "x")}, tree.Path{"2"}, ""},
+			"cleared by an object":   {[]cluster.Op{put(`{}`), put(`[{"n":2},{"n":3}]`)}, tree.Path{"2"}, ""},
 			"refilled without it":    {[]cluster.Op{put(`[]`), put(`[{"n":1},{"n":2}]`)}, tree.Path{"2"}, stored},
 			"removed and moved":      {[]cluster.Op{cluster.RemoveAt(list, 2), put(`{"n":3}`, "0")}, tree.Path{"2"}, ""},
 			"repeated after a gap":   {[]cluster.Op{gap, put(`{"n":2}`, "3")}, tree.Path{"1"}, `[{"n":1},{"n":2},{"n":3},{"n":2}]`},
