@@ -218,7 +218,10 @@ func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) 
 	if patch.Faults != mutants.Any {
 		config.Nemeses = strings.Split(patch.Faults, ",")
 	}
-	config.OtherCommit = patch.Other
+	if patch.Other != "" {
+		// A leader polls the members' feature levels once a second, and must find all of them running between two restarts.
+		config.OtherCommit, config.Period, config.Time = patch.Other, 2*config.Period, 2*config.Time
+	}
 	if config.Other, err = p.others.build(ctx, p.dir, patch.Other); err != nil {
 		return run, err
 	}
@@ -232,7 +235,7 @@ func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) 
 	run.Command = fmt.Sprintf("go -C jepsen-like run . -seed %d -time %v -workload %s -nemesis %s",
 		seed, config.Time, patch.Workload, strings.Join(config.Nemeses, ","))
 	if patch.Other != "" {
-		run.Command += " -other-commit " + patch.Other
+		run.Command += fmt.Sprintf(" -period %v -other-commit %s", config.Period, patch.Other)
 	}
 	run.Rules, run.Finding = broken(verdict)
 	if p.unmodified && len(run.Rules) > 0 {
