@@ -13,6 +13,9 @@ import (
 // queueKind is the [Declaration].Kind of a queue.
 const queueKind = "queue"
 
+// pointerPrefix begins the key of a queue's child that has the path of its dead letters, if that is not the default.
+const pointerPrefix = "dead-at-"
+
 // isPart reports whether the child with the given key holds the records of a recipe of ClassProgress. Any other child is
 // ordinary data or another recipe. A queue's pause and its pointers to dead letters are leaves, and so are not listed.
 // The lists decide how commands are applied, so a change needs a new feature level.
@@ -31,7 +34,7 @@ func isPart(kind, key string) bool {
 // isOwn reports whether a child belongs to a recipe of ClassProgress. Unlike isPart, it includes the leaves of a queue.
 // A change needs a new feature level too.
 func isOwn(kind, key string) bool {
-	return isPart(kind, key) || kind == queueKind && (key == PausedKey || strings.HasPrefix(key, "dead-at-"))
+	return isPart(kind, key) || kind == queueKind && (key == PausedKey || strings.HasPrefix(key, pointerPrefix))
 }
 
 // FollowRecipes lets a view predict which recipes an operation keeps, from the declarations of s.
@@ -276,7 +279,7 @@ func (s *omissionSearch) isFieldBeside(path tree.Path, recipe tree.Item, value t
 		return false
 	}
 	if value.Kind() == tree.Null {
-		return len(below) == 1 && hasField(&s.operation, below[0], s.cost)
+		return hasField(&s.operation, below[0], s.cost)
 	}
 	s.cost.charge(int64(value.Len()) * protocol.LookupCost)
 	for key := range value.Members() {
@@ -288,15 +291,29 @@ func (s *omissionSearch) isFieldBeside(path tree.Path, recipe tree.Item, value t
 }
 
 // keepOwn adds the own children of the recipe at path to the kept items, so that the operation writes the data beside them.
+// That includes a child in which a queue stores dead letters.
 func (s *omissionSearch) keepOwn(path tree.Path, recipe tree.Item) error {
 	err := s.cost.spend(pathCost(path) + int64(recipe.Len())*protocol.LookupCost)
 	if err != nil {
 		return err
 	}
 	below := path[len(s.operation.Path):]
-	for key := range recipe.Children() {
-		if isOwn(s.kind, key) {
-			s.kept = s.kept.with(below.Child(key))
+	for key, child := range recipe.Children() {
+		if !isOwn(s.kind, key) {
+			continue
+		}
+		s.kept = s.kept.with(below.Child(key))
+		if !strings.HasPrefix(key, pointerPrefix) || child.Kind() != tree.String {
+			continue
+		}
+		pointer := child.Value().Str()
+		err = s.cost.spend(int64(len(pointer)) * protocol.ByteCost)
+		if err != nil {
+			return err
+		}
+		letters, err := tree.ParsePath(pointer)
+		if err == nil && len(letters) > len(path) && letters.HasPrefix(path) {
+			s.kept = s.kept.with(below.Child(letters[len(path)]))
 		}
 	}
 	return nil

@@ -222,11 +222,13 @@ func TestKeepsIsEncodedAndNeedsItsLevel(t *testing.T) {
 
 func TestPutWritesAFieldBesideARecipe(t *testing.T) {
 	const own = `"dead-at-1":"failed","paused":1,"tasks":{"k":{"value":1}}`
+	const letters = `"dead-at-1":"r.mail.failed","failed":{"k":{"value":1}}`
 	for name, c := range map[string]struct{ stored, written, want string }{
 		"cleared beside an idle queue": {`{"a":1}`, `{}`, `{}`},
 		"edited beside a pause":        {`{"a":1,"paused":1}`, `{"a":2}`, `{"a":2,"paused":1}`},
 		"edited beside tasks":          {`{"a":1,"b":1,` + own + `}`, `{"a":2}`, `{"a":2,` + own + `}`},
 		"cleared beside tasks":         {`{"a":1,` + own + `}`, `{}`, `{` + own + `}`},
+		"cleared beside dead letters":  {`{"a":1,` + letters + `}`, `{}`, `{` + letters + `}`},
 		"nil beside tasks":             {`{"a":1,` + own + `}`, `null`, `{` + own + `}`},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -240,5 +242,19 @@ func TestPutWritesAFieldBesideARecipe(t *testing.T) {
 				t.Errorf("got %s and %v, want %s", got, answer.Code.Err(), c.want)
 			}
 		})
+	}
+}
+
+func TestPutClearsANestedFieldBesideARecipe(t *testing.T) {
+	for _, written := range []string{`{"mail":{}}`, `{"mail":{"urgent":null}}`, `{"mail":{"urgent":{}}}`} {
+		d := withRecipes(t, protocol.KeepLevel)
+		d.must(set(t, "n.mail.urgent.a", `1`))
+		put := writeText(t, protocol.OpPut, "n", written)
+		put.Keeps = protocol.KeepObjects
+		answer, _ := d.try(put)
+		got := d.item("n", "mail", "urgent").Value().String()
+		if answer.Code != protocol.CodeOK || got != storedQueue {
+			t.Errorf("%s: got %s and %v, want %s", written, got, answer.Code.Err(), storedQueue)
+		}
 	}
 }
