@@ -33,3 +33,23 @@ func TestStateMachineProtectsTheSameParts(t *testing.T) {
 		}
 	}
 }
+
+func TestStateMachineFollowsAPointerToDeadLetters(t *testing.T) {
+	record, queue := tree.Path{"record"}, tree.Path{"record", "queue"}
+	store := queue.Child("failed")
+	draft := fsm.NewDraft(tree.New())
+	stored := draft.Apply(protocol.Transaction{Operations: []protocol.Operation{
+		protocol.Declare{Path: queue, Kind: "queue", Class: protocol.ClassProgress}.Operation(),
+		{Kind: protocol.OpPut, Path: queue.Child(PointerKey(store)), Value: tree.StringValue(store.String())},
+		{Kind: protocol.OpPut, Path: store.Child("letter", "value"), Value: tree.IntValue(1)},
+	}})
+	value, err := tree.ParseJSON([]byte(`{"queue":{"note":1}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	put := draft.Apply(protocol.Transaction{Operations: []protocol.Operation{{Kind: protocol.OpPut, Path: record, Value: value, Keeps: protocol.KeepObjects}}})
+	_, kept := draft.Tree().Get(store.Child("letter"))
+	if stored.Code != protocol.CodeOK || put.Code != protocol.CodeOK || !kept {
+		t.Errorf("storing the letter gives %v, and the put %v; the letter is kept: %t", stored.Code.Err(), put.Code.Err(), kept)
+	}
+}
