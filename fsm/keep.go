@@ -16,25 +16,19 @@ const queueKind = "queue"
 // pointerPrefix begins the key of a queue's child that has the path of its dead letters, if that is not the default.
 const pointerPrefix = "dead-at-"
 
-// isPart reports whether the child with the given key holds the records of a recipe of ClassProgress. Any other child is
-// ordinary data or another recipe. A queue's pause and its pointers to dead letters are leaves, and so are not listed.
-// The lists decide how commands are applied, so a change needs a new feature level.
-func isPart(kind, key string) bool {
+// ownsChild reports whether the child with the given key belongs to a recipe of ClassProgress. Any other child is
+// ordinary data or another recipe. The lists decide how commands are applied, so a change needs a new feature level.
+func ownsChild(kind, key string) bool {
 	switch kind {
 	case queueKind:
-		return slices.Contains([]string{"tasks", "taken", "delayed", "sequence-tasks", "sequence-taken", "dead", "unique", "times", "queue-workers"}, key)
+		return strings.HasPrefix(key, pointerPrefix) ||
+			slices.Contains([]string{"tasks", "taken", "delayed", "sequence-tasks", "sequence-taken", "dead", "unique", "times", "queue-workers", PausedKey}, key)
 	case "schedule":
 		return slices.Contains([]string{"status", "running", PausedKey, "requested"}, key)
 	case "reaction":
 		return key == "line" || key == "cursor"
 	}
 	return true // a program's own recipe owns its whole subtree
-}
-
-// isOwn reports whether a child belongs to a recipe of ClassProgress. Unlike isPart, it includes the leaves of a queue.
-// A change needs a new feature level too.
-func isOwn(kind, key string) bool {
-	return isPart(kind, key) || kind == queueKind && (key == PausedKey || strings.HasPrefix(key, pointerPrefix))
 }
 
 // FollowRecipes lets a view predict which recipes an operation keeps, from the declarations of s.
@@ -160,15 +154,15 @@ func (s *omissionSearch) visit(path tree.Path, node, item tree.Item, value tree.
 func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item, value tree.Value, merged bool) error {
 	switch {
 	case class == protocol.ClassSequence && item.IsLeaf() && item.Value().IsNumber():
-		if value.IsNumber() && tree.CompareNumbers(value, item.Value()) >= 0 || s.keep(path) {
+		if value.IsNumber() && tree.CompareNumbers(value, item.Value()) >= 0 || s.keepWhole(path) {
 			return s.cost.spend(pathCost(path))
 		}
 		return protocol.ErrRecipeInUse
 	case class != protocol.ClassProgress || item.Len() == 0:
 		return nil
-	case s.isFieldBeside(path, item, value) && s.mayKeep(path):
-		return s.keepOwn(path, item)
-	case (value.Kind() == tree.Null || value.Kind() == tree.Object && value.Len() == 0) && s.keep(path):
+	case s.writesOnlyOtherChildren(path, item, value) && s.mayKeep(path):
+		return s.keepOwnedChildren(path, item)
+	case (value.Kind() == tree.Null || value.Kind() == tree.Object && value.Len() == 0) && s.keepWhole(path):
 		return s.cost.spend(pathCost(path))
 	case s.kind != queueKind:
 		return s.checkChildren(item, value, merged)
@@ -185,14 +179,14 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 	return s.checkAdded(item, value, 0)
 }
 
-// checkChildren returns ErrRecipeInUse if value would remove a part of recipe, such as the status of a schedule or the cursor of a reaction.
+// checkChildren returns ErrRecipeInUse if value would remove a child that recipe owns, such as the status of a schedule or the cursor of a reaction.
 func (s *omissionSearch) checkChildren(recipe tree.Item, value tree.Value, merged bool) error {
 	if merged {
 		return nil
 	}
 	for key := range recipe.Children() {
 		_, written := value.Get(key)
-		if !written && isPart(s.kind, key) {
+		if !written && ownsChild(s.kind, key) {
 			return protocol.ErrRecipeInUse
 		}
 	}
@@ -203,7 +197,7 @@ func (s *omissionSearch) checkChildren(recipe tree.Item, value tree.Value, merge
 // item is depth keys below a queue. A task is what checkRecords takes for one.
 func (s *omissionSearch) checkAdded(item tree.Item, value tree.Value, depth int) error {
 	for key, member := range value.Members() {
-		if member.Kind() != tree.Object || member.Len() == 0 || depth == 0 && !isPart(queueKind, key) {
+		if member.Kind() != tree.Object || member.Len() == 0 || depth == 0 && !ownsChild(queueKind, key) {
 			continue
 		}
 		err := s.cost.spend(protocol.LookupCost)
@@ -226,7 +220,7 @@ func (s *omissionSearch) checkAdded(item tree.Item, value tree.Value, depth int)
 func (s *omissionSearch) checkTasks(queue tree.Item, value tree.Value, merged bool) error {
 	if merged {
 		for key, member := range value.Members() {
-			if member.Kind() == tree.Object || !isPart(queueKind, key) { // an object is merged too
+			if member.Kind() == tree.Object || !ownsChild(queueKind, key) { // an object is merged too
 				continue
 			}
 			child, _ := queue.Child(key)
@@ -238,7 +232,7 @@ func (s *omissionSearch) checkTasks(queue tree.Item, value tree.Value, merged bo
 		return nil
 	}
 	for key, child := range queue.Children() {
-		if !isPart(queueKind, key) {
+		if !ownsChild(queueKind, key) {
 			continue
 		}
 		member, _ := value.Get(key)
@@ -251,7 +245,7 @@ func (s *omissionSearch) checkTasks(queue tree.Item, value tree.Value, merged bo
 }
 
 // checkRecords returns ErrRecipeInUse if value omits a descendant of item that has children. item is at or below
-// a part of a queue. The state machine does not know the layout of a part, so it takes all such descendants for tasks.
+// a child that a queue owns. The state machine does not know the layout there, so it takes all such descendants for tasks.
 func (s *omissionSearch) checkRecords(item tree.Item, value tree.Value) error {
 	err := s.cost.spend(protocol.LookupCost)
 	if err != nil || item.Count() == item.Len() {
@@ -270,9 +264,9 @@ func (s *omissionSearch) checkRecords(item tree.Item, value tree.Value) error {
 	return err
 }
 
-// isFieldBeside reports whether value is a struct's field at the path of recipe, and has only ordinary data.
+// writesOnlyOtherChildren reports whether value is a struct's field at the path of recipe, and has only ordinary data.
 // A value with any of the recipe's own keys is a copy of the recipe.
-func (s *omissionSearch) isFieldBeside(path tree.Path, recipe tree.Item, value tree.Value) bool {
+func (s *omissionSearch) writesOnlyOtherChildren(path tree.Path, recipe tree.Item, value tree.Value) bool {
 	below := path[len(s.operation.Path):]
 	builtIn := s.kind == queueKind || s.kind == "schedule" || s.kind == "reaction"
 	if !s.keepsRecipes() || !builtIn || recipe.Kind() != tree.Object {
@@ -283,23 +277,23 @@ func (s *omissionSearch) isFieldBeside(path tree.Path, recipe tree.Item, value t
 	}
 	s.cost.charge(int64(value.Len()) * protocol.LookupCost)
 	for key := range value.Members() {
-		if isOwn(s.kind, key) {
+		if ownsChild(s.kind, key) {
 			return false
 		}
 	}
 	return value.Kind() == tree.Object
 }
 
-// keepOwn adds the own children of the recipe at path to the kept items, so that the operation writes the data beside them.
+// keepOwnedChildren adds the children that the recipe at path owns to the kept items, so that the operation writes the others.
 // That includes a child in which a queue stores dead letters.
-func (s *omissionSearch) keepOwn(path tree.Path, recipe tree.Item) error {
+func (s *omissionSearch) keepOwnedChildren(path tree.Path, recipe tree.Item) error {
 	err := s.cost.spend(pathCost(path) + int64(recipe.Len())*protocol.LookupCost)
 	if err != nil {
 		return err
 	}
 	below := path[len(s.operation.Path):]
 	for key, child := range recipe.Children() {
-		if !isOwn(s.kind, key) {
+		if !ownsChild(s.kind, key) {
 			continue
 		}
 		s.kept = s.kept.with(below.Child(key))
@@ -323,8 +317,8 @@ func (s *omissionSearch) keepsRecipes() bool {
 	return s.operation.Keeps == protocol.KeepRecipes || s.operation.Keeps == protocol.KeepObjects
 }
 
-// keep adds the recipe at path to the kept items, and reports false if KeepRecipes does not apply to it.
-func (s *omissionSearch) keep(path tree.Path) bool {
+// keepWhole adds the recipe at path to the kept items, and reports false if KeepRecipes does not apply to it.
+func (s *omissionSearch) keepWhole(path tree.Path) bool {
 	applies := s.mayKeep(path)
 	if applies {
 		s.kept = s.kept.with(path[len(s.operation.Path):])
