@@ -51,6 +51,10 @@ const (
 // serve clients before it stops again.
 const leastPeriodOfAll = 2 * time.Second
 
+// leastRateOfWorkload is the operations per second that a run has for each of its workloads. With fewer, a workload's
+// calls seldom conflict or overlap a fault, and a run of 20 s is inconclusive.
+const leastRateOfWorkload = 16
+
 // Draw returns the run of a seed. If kind is not empty, the run has that kind.
 func Draw(seed uint64, kind string, menu Menu) Run {
 	random := rand.New(rand.NewPCG(seed, 4))
@@ -68,6 +72,7 @@ func Draw(seed uint64, kind string, menu Menu) Run {
 	}
 	run.Clients = run.Nodes * pick(random, clientsOfNode)
 	run.Workloads = some(random, menu.Workloads, 1, len(menu.Workloads))
+	run.Rate = max(run.Rate, leastRateOfWorkload*len(run.Workloads))
 	run.Nemeses = some(random, menu.Faults[run.Kind], leastFaults, mostFaults)
 	run.Nemeses = menu.withoutNamed(run.Nemeses)
 	for _, name := range menu.Always[run.Kind] {
