@@ -20,7 +20,7 @@ import (
 //
 // The rules apply to writes and on-leave operations. A restore and a prepared revert bypass them, because
 // they bring back what a cluster has already stored. A prepared revert still spares the temporary items.
-// keep.go has the rule for sequences and the recipes of ClassProgress.
+// omission.go has the rule for sequences and the recipes of ClassProgress.
 
 // checkProtection returns the reason why o must not be applied now, or nil. kept has the items that o leaves alone.
 func (d *Draft) checkProtection(o protocol.Operation, kept keptItems) error {

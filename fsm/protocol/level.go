@@ -165,7 +165,7 @@ const ProtectLevel Level = 9
 const ListCursorLevel Level = 10
 
 // KeepLevel is the feature level from which a value does not overwrite a sequence or a recipe of [ClassProgress] below
-// its path; see fsm/keep.go. [Operation].Keeps and [CondFieldsUnmodified] require it.
+// its path; see fsm/omission.go. [Operation].Keeps and [CondFieldsUnmodified] require it.
 const KeepLevel Level = 10
 
 // BoundLevel is the feature level from which a change lists the removed items that had an owner or on-leave
