@@ -43,13 +43,14 @@ func ttlWrites(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	})
 }
 
-// networkAPI measures each system's own client.
+// networkAPI measures each system's own client. The single caller comes first, so that its figures do not
+// depend on how much the other loads have written.
 func networkAPI(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	return f.measureWorkloads(ctx, o, []workload{
-		{name: "API writes", kind: APIWrites},
-		{name: "API linearizable reads", kind: APIReads},
 		{name: "API writes of one caller", kind: APIWrites, alone: true},
 		{name: "API linearizable reads of one caller", kind: APIReads, alone: true},
+		{name: "API writes", kind: APIWrites},
+		{name: "API linearizable reads", kind: APIReads},
 	})
 }
 
