@@ -107,6 +107,7 @@ func TestLargeStateSurvivesEveryOperation(t *testing.T) {
 	})
 	c.checkSame(saved)
 	c.stopAll()
+	t.Setenv("GSTATE_JOIN_TOKEN", "") // with a token, a node that is its only peer waits for gstate init
 	c.step("new cluster with --restore-from", func() { c.start("e", "--peers", c.peers("e"), "--restore-from", backup) })
 	c.checkSame(saved)
 	c.stopAll()
