@@ -109,6 +109,7 @@ func TestNoDataStaysAfterAChangeOfToken(t *testing.T) {
 	v.see("#recipe", "secret-task")
 	v.push("header", "Overview")
 	v.fill("#search input", "vault.secret-key\n")
+	v.see("#item nav", "secret-key") // the root, which is shown until the search ends, has the value too
 	v.see("#item pre", "secret-value")
 	v.push(".actions", "Add to watch list")
 	v.push("#item nav", "vault")
