@@ -50,6 +50,9 @@ func (r *reconcilerRun) replayDeletions(ctx context.Context, s *Partitions) {
 		batch := r.takeovers
 		r.takeovers = nil
 		r.mu.Unlock()
+		if len(batch) == 0 { // the previous batch had the takeover of this signal
+			continue
+		}
 		_ = retry(ctx, func() error { return r.replay(ctx, s, batch) }, func(err error) {
 			if !errors.Is(err, cluster.ErrClosed) {
 				logFailure(r.node, "cannot read the deleted entries from the history; retrying", s.path, err)
