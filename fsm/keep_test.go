@@ -222,7 +222,7 @@ func TestKeepsIsEncodedAndNeedsItsLevel(t *testing.T) {
 
 func TestPutWritesAFieldBesideARecipe(t *testing.T) {
 	const own = `"dead-at-1":"failed","paused":1,"tasks":{"k":{"value":1}}`
-	const letters = `"dead-at-1":"r.mail.failed","failed":{"k":{"value":1}}`
+	const letters = `"dead-at-1":"r.mail.failed","failed":{"k":{"deliveries":1,"value":1}}`
 	for name, c := range map[string]struct{ stored, written, want string }{
 		"cleared beside an idle queue": {`{"a":1}`, `{}`, `{}`},
 		"edited beside a pause":        {`{"a":1,"paused":1}`, `{"a":2}`, `{"a":2,"paused":1}`},
@@ -256,45 +256,5 @@ func TestPutClearsANestedFieldBesideARecipe(t *testing.T) {
 		if answer.Code != protocol.CodeOK || got != storedQueue {
 			t.Errorf("%s: got %s and %v, want %s", written, got, answer.Code.Err(), storedQueue)
 		}
-	}
-}
-
-func TestDeadLettersWithinAQueueAreNotOverwritten(t *testing.T) {
-	const pointer, letters = `{"dead-at-1":"r.mail.errors.letters",`, `"letters":{"k":{"value":1}}`
-	const stored, edited = pointer + `"errors":{` + letters + `,"notify":1}}`, pointer + `"errors":{` + letters + `,"notify":2}}`
-	for name, c := range map[string]struct {
-		kind  protocol.OperationKind
-		keeps protocol.Keep
-		// want is empty for a refusal.
-		mail, want string
-	}{
-		"an overwrite":             {protocol.OpPut, 0, `{}`, ``},
-		"null for their parent":    {protocol.OpSet, 0, `{"errors":null}`, ``},
-		"null for the letters":     {protocol.OpSet, 0, `{"errors":{"letters":null}}`, ``},
-		"a leaf for their parent":  {protocol.OpPut, protocol.KeepObjects, `{"errors":1}`, ``},
-		"other letters":            {protocol.OpPut, protocol.KeepObjects, `{"errors":{"letters":{"j":{"value":1}}}}`, ``},
-		"a field beside them":      {protocol.OpPut, protocol.KeepObjects, `{"errors":{"notify":2}}`, edited},
-		"a nil field for them":     {protocol.OpPut, protocol.KeepObjects, `{"errors":{"letters":null,"notify":2}}`, edited},
-		"a field with all of them": {protocol.OpPut, protocol.KeepObjects, `{"errors":{` + letters + `,"notify":2}}`, edited},
-		"a cleared field":          {protocol.OpPut, protocol.KeepObjects, `{}`, pointer + `"errors":{` + letters + `}}`},
-		"a nil field at the queue": {protocol.OpPut, protocol.KeepObjects, `null`, pointer + `"errors":{` + letters + `}}`},
-		"a merge beside them":      {protocol.OpSet, 0, `{"errors":{"notify":{"a":{"b":1}}}}`, pointer + `"errors":{` + letters + `,"notify":{"a":{"b":1}}}}`},
-		"a copy of the queue":      {protocol.OpPut, 0, edited, edited},
-	} {
-		t.Run(name, func(t *testing.T) {
-			d := withRecipes(t, protocol.KeepLevel)
-			d.must(writeText(t, protocol.OpPut, "r.mail", stored))
-			o := writeText(t, c.kind, "r", `{"ids":7,"parts":{"a":{"ids":3}},"mail":`+c.mail+`}`)
-			o.Keeps = c.keeps
-			answer, _ := d.try(o)
-			want, code := c.want, protocol.CodeOK
-			if want == "" {
-				want, code = stored, protocol.CodeRecipeInUse
-			}
-			got := d.item("r", "mail").Value().String()
-			if answer.Code != code || got != want {
-				t.Errorf("got %s and %v, want %s and %v", got, answer.Code.Err(), want, code.Err())
-			}
-		})
 	}
 }

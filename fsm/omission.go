@@ -12,9 +12,6 @@ import (
 // queueKind is the [Declaration].Kind of a queue.
 const queueKind = "queue"
 
-// pointerPrefix begins the key of a queue's child that has the path of its dead letters, if that is not the default.
-const pointerPrefix = "dead-at-"
-
 // ownsChild reports whether the child with the given key belongs to a recipe of ClassProgress. Any other child is
 // ordinary data or another recipe. The lists decide how commands are applied, so a change needs a new feature level.
 func ownsChild(kind, key string) bool {
@@ -83,7 +80,7 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 	case class != protocol.ClassProgress || item.Len() == 0:
 		return nil
 	case s.writesOnlyOtherChildren(path, item, value) && s.mayKeep(path):
-		return cmp.Or(s.keepOwnedChildren(path, item), s.guardLetters(path, item, value, merged, true))
+		return cmp.Or(s.keepOwnedChildren(path, item), s.followPointers(path, item, value, merged, true))
 	case isNothing(value) && s.keepWhole(path):
 		return s.cost.spend(pathCost(path))
 	case s.kind != queueKind:
@@ -102,59 +99,7 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 	if err != nil {
 		return err
 	}
-	return s.guardLetters(path, item, value, merged, false)
-}
-
-// guardLetters follows the pointers of a queue to the dead letters within its path. Those elsewhere are ordinary data.
-// It returns ErrRecipeInUse if value would remove a letter, unless keep is set and value has nothing at the letters' path.
-func (s *omissionSearch) guardLetters(path tree.Path, recipe tree.Item, value tree.Value, merged, keep bool) error {
-	for key, pointer := range recipe.ChildrenFromKey(pointerPrefix) {
-		if s.kind != queueKind || !strings.HasPrefix(key, pointerPrefix) {
-			break
-		}
-		text := ""
-		if pointer.Kind() == tree.String {
-			text = pointer.Value().Str()
-		}
-		err := s.cost.spend(protocol.LookupCost + int64(len(text))*protocol.ByteCost)
-		if err != nil {
-			return err
-		}
-		target, err := tree.ParsePath(text)
-		if err != nil || len(target) <= len(path) || !target.HasPrefix(path) {
-			continue
-		}
-		err = s.guardStore(target, len(path), recipe, value, merged, keep)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// guardStore is guardLetters for one path of dead letters. item and value are those at the first depth keys of that path.
-func (s *omissionSearch) guardStore(path tree.Path, depth int, item tree.Item, value tree.Value, merged, keep bool) error {
-	err := s.cost.spend(pathCost(path))
-	if err != nil {
-		return err
-	}
-	for _, key := range path[depth:] {
-		keep = keep && item.Kind() == tree.Object && (value.Kind() == tree.Object || value.Kind() == tree.Null)
-		member, written := value.Get(key)
-		if merged && !written {
-			return nil
-		}
-		item, _ = item.Child(key)
-		value, merged = member, merged && member.Kind() == tree.Object
-	}
-	switch {
-	case merged || item.Len() == 0:
-		return nil
-	case keep && isNothing(value):
-		s.kept = s.kept.with(path[len(s.operation.Path):])
-		return nil
-	}
-	return s.checkRecords(item, value)
+	return s.followPointers(path, item, value, merged, false)
 }
 
 // isNothing reports whether value is null or an empty object, as a field is that its struct has not filled.

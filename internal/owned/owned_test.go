@@ -41,7 +41,8 @@ func TestStateMachineFollowsAPointerToDeadLetters(t *testing.T) {
 	stored := draft.Apply(protocol.Transaction{Operations: []protocol.Operation{
 		protocol.Declare{Path: queue, Kind: "queue", Class: protocol.ClassProgress}.Operation(),
 		{Kind: protocol.OpPut, Path: queue.Child(PointerKey(store)), Value: tree.StringValue(store.String())},
-		{Kind: protocol.OpPut, Path: store.Child("letter", "value"), Value: tree.IntValue(1)},
+		{Kind: protocol.OpPut, Path: store.Child("letter", "deliveries"), Value: tree.IntValue(1)},
+		{Kind: protocol.OpPut, Path: store.Child("letter", QueueField), Value: tree.StringValue(queue.String())},
 	}})
 	value, err := tree.ParseJSON([]byte(`{"queue":{"note":1}}`))
 	if err != nil {
