@@ -80,7 +80,7 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 	case class != protocol.ClassProgress || item.Len() == 0:
 		return nil
 	case s.writesOnlyOtherChildren(path, item, value) && s.mayKeep(path):
-		return cmp.Or(s.keepOwnedChildren(path, item), s.followPointers(path, item, value, merged, true))
+		return cmp.Or(s.keepOwnedChildren(path, item), s.guardLetters(path, item, value, merged, true))
 	case isNothing(value) && s.keepWhole(path):
 		return s.cost.spend(pathCost(path))
 	case s.kind != queueKind:
@@ -99,7 +99,7 @@ func (s *omissionSearch) visitRecipe(path tree.Path, class Class, item tree.Item
 	if err != nil {
 		return err
 	}
-	return s.followPointers(path, item, value, merged, false)
+	return s.guardLetters(path, item, value, merged, false)
 }
 
 // isNothing reports whether value is null or an empty object, as a field is that its struct has not filled.

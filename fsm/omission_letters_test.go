@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -44,11 +46,15 @@ func TestDeadLettersWithinAQueueAreNotOverwritten(t *testing.T) {
 		"a merge beside them":      {protocol.OpSet, 0, nested, `{"errors":{"notify":2}}`, edited},
 		"a copy of the queue":      {protocol.OpPut, 0, nested, edited, edited},
 
-		"a copy with a purged letter":  {protocol.OpPut, 0, nested, `{AT_LETTERS,"errors":{"letters":{OLD,LETTER}}}`, ``},
-		"a merge with a purged letter": {protocol.OpSet, 0, nested, `{"errors":{"letters":{OLD}}}`, ``},
-		"a field with a purged letter": {protocol.OpPut, typed, nested, `{"errors":{"letters":{OLD,LETTER}}}`, ``},
-		"a copy after all were purged": {protocol.OpPut, 0, `{"paused":true}`, `{AT_ERRORS,"errors":{OLD},"paused":true}`, ``},
-		"a field without one of two":   {protocol.OpPut, typed, `{AT_ERRORS,"errors":{OLD,LETTER}}`, `{"errors":{LETTER}}`, ``},
+		"a copy with a purged letter":   {protocol.OpPut, 0, nested, `{AT_LETTERS,"errors":{"letters":{OLD,LETTER}}}`, ``},
+		"a merge with a purged letter":  {protocol.OpSet, 0, nested, `{"errors":{"letters":{OLD}}}`, ``},
+		"a field with a purged letter":  {protocol.OpPut, typed, nested, `{"errors":{"letters":{OLD,LETTER}}}`, ``},
+		"a copy after all were purged":  {protocol.OpPut, 0, `{"paused":true}`, `{AT_ERRORS,"errors":{LETTER},"paused":true}`, ``},
+		"a field after all were purged": {protocol.OpPut, typed, `{"paused":true}`, `{"errors":{"letters":{LETTER}}}`, ``},
+		"a copy without the pointer":    {protocol.OpPut, 0, nested, `{"errors":{"letters":{LETTER}}}`, ``},
+		"a pointer without letters":     {protocol.OpPut, 0, `{AT_QUEUE,"notify":1}`, `{"notify":2}`, `{"notify":2}`},
+		"a pointer to elsewhere":        {protocol.OpPut, 0, `{"paused":true}`, `{"dead-at-1":"x","paused":true}`, `{"dead-at-1":"x","paused":true}`},
+		"a field without one of two":    {protocol.OpPut, typed, `{AT_ERRORS,"errors":{OLD,LETTER}}`, `{"errors":{LETTER}}`, ``},
 
 		"a field among them":         {protocol.OpPut, typed, mixed, `{"errors":{"notify":2}}`, `{AT_ERRORS,"errors":{LETTER,"notify":2}}`},
 		"a cleared field among them": {protocol.OpPut, typed, mixed, `{}`, `{AT_ERRORS,"errors":{LETTER}}`},
@@ -57,6 +63,7 @@ func TestDeadLettersWithinAQueueAreNotOverwritten(t *testing.T) {
 
 		"an overwrite at the queue's path":    {protocol.OpPut, 0, direct, `{"notify":2}`, ``},
 		"a field at the queue's path":         {protocol.OpPut, typed, direct, `{"notify":2}`, `{AT_QUEUE,LETTER,"notify":2}`},
+		"data that names another queue":       {protocol.OpPut, typed, direct, `{"retry":{"deliveries":3,"queue":"slow"}}`, `{AT_QUEUE,LETTER,"retry":{"deliveries":3,"queue":"slow"}}`},
 		"a purged letter at the queue's path": {protocol.OpPut, 0, direct, `{AT_QUEUE,OLD,LETTER}`, ``},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -78,5 +85,21 @@ func TestDeadLettersWithinAQueueAreNotOverwritten(t *testing.T) {
 				t.Errorf("got %s and %v, want %s and %v", got, answer.Code.Err(), want, code.Err())
 			}
 		})
+	}
+}
+
+func TestAPutKeepsAPathWithOnlyLettersWhole(t *testing.T) {
+	d := withRecipes(t, protocol.KeepLevel)
+	d.must(writeText(t, protocol.OpPut, "r.mail", letterParts.Replace(`{AT_ERRORS}`)))
+	const letters, puts = 2000, 100 // keeping each letter would exceed the work limit
+	for i := range letters {
+		d.must(writeText(t, protocol.OpPut, fmt.Sprint("r.mail.errors.k", i), `{"deliveries":1,"value":1}`))
+	}
+	o := writeText(t, protocol.OpPut, "r", `{"ids":7,"parts":{"a":{"ids":3}},"mail":{"notify":2}}`)
+	o.Keeps = protocol.KeepObjects
+	d.must(slices.Repeat([]protocol.Operation{o}, puts)...)
+	got := d.item("r", "mail", "errors").Len()
+	if got != letters {
+		t.Errorf("%d letters are left, want %d", got, letters)
 	}
 }

@@ -36,7 +36,8 @@ type QueueConfig struct {
 	// and only that queue lists, requeues or purges it. A letter without the field, as earlier releases
 	// store it, belongs to every queue that uses the path, unless that is the default path of a declared queue.
 	// Such a path may also hold other data, and the dead-letter paths of other queues. If it is outside the queue's path,
-	// its letters are ordinary data, which a write that overwrites an ancestor deletes.
+	// its letters are ordinary data, which a write that overwrites an ancestor deletes. If it is within the queue's path,
+	// a write that overwrites an ancestor examines each letter, so prefer the default for a queue inside a record.
 	//
 	// A child of the path counts as a letter only if it has the fields of one. Give the same path to every Queue value
 	// that counts, lists, requeues or purges the letters.

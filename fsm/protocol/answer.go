@@ -77,7 +77,7 @@ var (
 	// ErrProtected is the error of [CodeProtected]. It matches [ErrWrongKind].
 	ErrProtected = fmt.Errorf("%w: an item on the path is a leaf, and replacing it needs write permission on that item", ErrWrongKind)
 
-	ErrRecipeInUse = fmt.Errorf("%w: the value would overwrite a lock or a similar recipe that is in use, a queue with tasks, a paused queue, a schedule, a reaction or an ID generator; keep the recipe outside the item, write only the item's other fields, or delete the recipe first", ErrWrongKind)
+	ErrRecipeInUse = fmt.Errorf("%w: the value would overwrite a lock or a similar recipe that is in use, a queue with tasks or dead letters, a paused queue, a schedule, a reaction or an ID generator; keep the recipe outside the item, write only the item's other fields, or delete the recipe first", ErrWrongKind)
 	ErrInArray     = fmt.Errorf("%w: an item in an array cannot have a lifetime or own another item, because elements are renumbered; store the elements in an object", ErrWrongKind)
 )
 
