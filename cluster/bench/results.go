@@ -152,6 +152,12 @@ func (r results) plot(path string) error {
 	if err := plotutil.AddLinePoints(p, lines...); err != nil {
 		return fmt.Errorf("drawing %s: %w", path, err)
 	}
+	// The package widens the range of a single value by 1, which can take a logarithmic axis below 0.
+	for _, axis := range []*plot.Axis{&p.X, &p.Y} {
+		if axis.Min == axis.Max {
+			axis.Min, axis.Max = axis.Min/2, axis.Max*2
+		}
+	}
 	return p.Save(8*vg.Inch, 5*vg.Inch, path)
 }
 
@@ -163,7 +169,7 @@ func (r results) points(system string) (points plotter.XYs) {
 			}
 			x, known := rate.median(system)
 			y, both := latency.median(system)
-			if known && both {
+			if known && both && x > 0 && y > 0 { // the axes are logarithmic
 				points = append(points, plotter.XY{X: x, Y: y})
 			}
 		}

@@ -170,3 +170,19 @@ func TestCompareIgnoresP99(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestPlotOfOnePoint(t *testing.T) {
+	for _, c := range []struct {
+		rate, latency float64
+		drawn         bool
+	}{{3000, 0.9, true}, {3000, 1, true}, {0.5, 2000, true}, {0, 0, false}} {
+		r := results{Systems: []string{"gstate"}}
+		r.add("gstate", []Figure{{Name: "writes, 3 writers", Value: c.rate}, {Name: "writes, 3 writers p50", Value: c.latency}})
+		path := filepath.Join(t.TempDir(), "writes.svg")
+		err := r.plot(path)
+		_, missing := os.Stat(path)
+		if err != nil || c.drawn != (missing == nil) {
+			t.Errorf("%+v: the plot returns %v, and its file %v", c, err, missing)
+		}
+	}
+}
