@@ -1,6 +1,7 @@
 package service
 
 import (
+	"math"
 	"strings"
 
 	"example.com/gstate/jepsen-like/internal/check/oracle"
@@ -112,7 +113,7 @@ func buildFilter(f oracle.Filter) tree.Condition {
 func goValue(v any) any {
 	switch v := v.(type) {
 	case int64:
-		if v >= 0 {
+		if v >= 0 && v <= math.MaxInt { // an int has 32 bits on some platforms
 			return []any{v, uint64(v), int(v)}[v%3]
 		}
 	case oracle.Bytes:
